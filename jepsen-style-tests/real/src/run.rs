@@ -119,7 +119,9 @@ pub struct Options {
 /// Kinds of fault that a run can cause, and those that it can't.
 #[derive(Debug, Default)]
 pub struct Kinds {
-    scheduled: Vec<Kind>,
+    pub scheduled: Vec<Kind>,
+    /// These have no steps of their own, and come during scheduled faults.
+    pub accompanying: Vec<Kind>,
     /// API servers are killed and paused all the time, beside the other faults.
     pub of_apis: Vec<Kind>,
     /// Backups and restores run beside them too.
@@ -136,6 +138,12 @@ impl Kinds {
         for &kind in &options.kinds {
             if let Err(why) = kinds.add(kind, options) {
                 kinds.not_run.insert(kind, why);
+            }
+        }
+
+        for first in kinds.accompanying.iter().filter_map(|kind| kind.first_fault()) {
+            if !kinds.scheduled.contains(&first) {
+                kinds.scheduled.push(first);
             }
         }
         kinds
@@ -157,6 +165,7 @@ impl Kinds {
                 Some(_) if options.length < upgrade::LENGTH_MIN => return Err(NotRun::NoTime),
                 Some(old) => self.upgrade = Some(old.clone()),
             },
+            Kind::KillInRepair | Kind::KillInTakeOver => self.accompanying.push(kind),
             _ if kind.hits_api() && !has_apis => {
                 return impossible("no workload of this run uses HTTP");
             }
@@ -236,6 +245,7 @@ async fn drive(
     }
     let mut site = Site::new(cluster, clients.clone(), &history, clock)?;
     site.api_tier = side_workloads.api_tier.clone();
+    site.accompanying.clone_from(&kinds.accompanying);
     site.lists_lag = options.workloads.contains(&Workload::UserList);
     let (mut steps, _) = schedule::schedule(options.seed, options.length, &kinds.scheduled);
     let replaced_at = steps.iter().find(|it| it.kind == Kind::TakeOver).map(|it| clock.at(it.at));
@@ -285,6 +295,10 @@ async fn drive(
     };
     // There was no time left for these, since earlier faults took longer than they should.
     kinds.not_run.extend(log.drop_late().into_iter().map(|kind| (kind, NotRun::NoTime)));
+    // These count only if they really happened, and while there were callers.
+    let counts = log.counts();
+    let absent = kinds.accompanying.iter().filter(|&kind| !counts.contains_key(kind));
+    kinds.not_run.extend(absent.map(|&kind| (kind, NotRun::NoTime)));
     log.write(&FaultLog::path_of(&history))?;
 
     findings.extend(end(cluster, &clients[0], &carts, &mut side_workloads).await);

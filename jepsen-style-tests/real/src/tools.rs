@@ -135,7 +135,7 @@ pub const fn needs(kind: Kind) -> Needs {
         Kind::RollingRestart => (&[], 1, 4),
         Kind::BitFlipSst | Kind::Repair | Kind::LostZone => (&[], 3, 8),
         Kind::TakeOver => (&[], 1, 40),
-        Kind::LostMajority => (&[], 3, 0),
+        Kind::LostMajority | Kind::KillInRepair | Kind::KillInTakeOver => (&[], 3, 0),
         Kind::LeaderTransfer
         | Kind::IsolateLeader
         | Kind::PartitionHalves

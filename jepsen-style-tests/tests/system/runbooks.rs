@@ -86,3 +86,23 @@ async fn cluster_sells_after_each_runbook() {
     assert_eq!(found.violations, []);
     assert!(found.cases.counts()["recovery"].checked >= 6);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn take_over_ends_well_after_a_second_fault() {
+    let dir = tempfile::tempdir().unwrap();
+    let (history, clock) = (dir.path().join("history.jsonl"), Clock::start());
+    let (mut cluster, mut site) = start(dir.path(), &history, clock).await;
+    site.accompanying = vec![Kind::KillInTakeOver];
+
+    // The pick decides in which phase the node is killed.
+    let picks = if std::env::var_os("LONG").is_some() { 6 } else { 1 };
+    for pick in 0..picks {
+        let kind = Kind::TakeOver;
+        let mut steps = vec![Step { kind, at: Duration::ZERO, lasts: Duration::ZERO, pick }];
+        let played = nemesis::play(&mut cluster, &site, &mut steps, clock).await;
+
+        let is_struck = played.faults.iter().any(|it| it.kind == Kind::KillInTakeOver);
+        let is_sound = played.findings.is_empty() && played.missed.is_empty();
+        assert!(is_struck && is_sound, "{played:?} in {}", dir.keep().display());
+    }
+}

@@ -115,6 +115,10 @@ named_enum! {
         Restore = "restore",
         /// The same to the restore of a point in time.
         RestoreToTime = "restore-to-time",
+        /// During a [`Self::Repair`], the node under repair or another leader is killed, and perhaps `rowctl` too.
+        KillInRepair = "kill-in-repair",
+        /// During a [`Self::TakeOver`], a new node or an old leader is killed.
+        KillInTakeOver = "kill-in-take-over",
     }
 }
 
@@ -127,6 +131,15 @@ impl Kind {
     /// Returns true if it hits backups or restores. These run beside the other faults, and must not disturb sales.
     pub const fn is_backup(self) -> bool {
         matches!(self, Self::Backup | Self::Archive | Self::Restore | Self::RestoreToTime)
+    }
+
+    /// Returns the fault during which this one strikes, if it is a second fault.
+    pub const fn first_fault(self) -> Option<Self> {
+        match self {
+            Self::KillInRepair => Some(Self::Repair),
+            Self::KillInTakeOver => Some(Self::TakeOver),
+            _ => None,
+        }
     }
 }
 

@@ -148,6 +148,7 @@ pub async fn play(
         }
         played.is_abandoned = step.kind == Kind::TakeOver && acted.is_err();
         played.add(step.kind, start_ns, clock, acted);
+        played.faults.extend(site.take_second_faults());
         if played.is_abandoned {
             break;
         }
@@ -215,6 +216,9 @@ async fn act(cluster: &mut Cluster, site: &Site, kind: Kind, aim: &Aim) -> Targe
         Kind::RollingUpgrade => Err(Error::Tool("an upgrade has a run of its own".to_owned())),
         Kind::Backup | Kind::Archive | Kind::Restore | Kind::RestoreToTime => {
             Err(Error::Tool(format!("{kind} runs beside the schedule")))
+        }
+        Kind::KillInRepair | Kind::KillInTakeOver => {
+            Err(Error::Tool(format!("{kind} comes only during another fault")))
         }
         // API servers have their faults all the time, beside the schedule.
         Kind::KillApi | Kind::PauseApi => {

@@ -100,6 +100,7 @@ pub fn schedule(seed: u64, length: Duration, kinds: &[Kind]) -> (Vec<Step>, Vec<
 /// Returns the faults for a further run, of the `overdue` ones. Those that end a run get their own, where they begin at
 /// once.
 pub fn make_up(overdue: Vec<Kind>) -> Vec<Kind> {
-    let (last, others): (Vec<_>, Vec<_>) = overdue.into_iter().partition(|it| LAST.contains(it));
+    let is_last = |kind: &Kind| LAST.contains(&kind.first_fault().unwrap_or(*kind));
+    let (last, others): (Vec<_>, Vec<_>) = overdue.into_iter().partition(is_last);
     if last.is_empty() { others } else { last }
 }

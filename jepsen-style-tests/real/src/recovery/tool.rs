@@ -217,12 +217,21 @@ impl Running {
 
     /// Waits until standard error has `text`. Returns false if the run ends first, or after `limit`.
     pub async fn says(&mut self, text: &str, limit: Duration) -> bool {
+        self.says_any(&[text], limit).await
+    }
+
+    /// Like [`Self::says`], for any one of several texts.
+    pub async fn says_any(&mut self, texts: &[&str], limit: Duration) -> bool {
         let deadline = Instant::now() + limit;
-        while !self.printed("err").contains(text) && !self.has_ended() && Instant::now() < deadline
-        {
+        while !self.has_said(texts) && !self.has_ended() && Instant::now() < deadline {
             sleep(POLL).await;
         }
-        self.printed("err").contains(text)
+        self.has_said(texts)
+    }
+
+    fn has_said(&self, texts: &[&str]) -> bool {
+        let printed = self.printed("err");
+        texts.iter().any(|&text| printed.contains(text))
     }
 
     /// Waits for the end. A panic is an error, and so is a run that outlasts `limit`.

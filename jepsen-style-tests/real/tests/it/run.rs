@@ -70,3 +70,15 @@ fn api_servers_are_killed_and_paused_only_where_there_is_time() {
     assert_eq!(short.not_run[&Kind::KillApi], NotRun::NoTime);
     assert_eq!(Kinds::of(&options(20)).of_apis, [Kind::KillApi, Kind::PauseApi]);
 }
+
+#[test]
+fn second_fault_schedules_its_first_fault_once() {
+    let of = |kinds: &[Kind]| Kinds::of(&Options { kinds: kinds.to_vec(), ..options(60) });
+
+    let alone = of(&[Kind::KillInTakeOver]);
+    assert_eq!(alone.scheduled, [Kind::TakeOver]);
+    assert_eq!(alone.accompanying, [Kind::KillInTakeOver]);
+
+    assert_eq!(of(&[Kind::KillInRepair, Kind::Repair]).scheduled, [Kind::Repair]);
+    assert_eq!(of(&[Kind::Repair]).accompanying, []);
+}

@@ -2,7 +2,9 @@
 //!
 //! Owns: the steps, and the record `history.recovery.jsonl`. Must not: mend anything in a way that an operator can't.
 //!
-//! Invariant: a command of a runbook that fails is a finding, unless the manual says to repeat it.
+//! Invariants:
+//! - A command of a runbook that fails is a finding, unless the manual says to repeat it.
+//! - A second fault is counted only if it struck while the runbook's command was running.
 
 pub mod lost_majority;
 pub(super) mod lost_writes;
@@ -12,6 +14,7 @@ pub(super) mod take_over;
 
 use std::collections::BTreeSet;
 use std::io;
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +26,9 @@ use rand::{RngExt as _, SeedableRng as _};
 use rowlock_client::Client;
 use rowlock_client::tls::Files;
 use rowlock_client::types::BookingState;
+use rowlock_jepsen_base::history::faults::{Fault, Kind};
 use rowlock_jepsen_base::history::recorder::{Clock, Recorder};
+use rowlock_jepsen_base::sync::lock;
 use rowlock_jepsen_checker::recovery::{self, Line};
 use rowlock_jepsen_workload::retry::{PAUSE, insist};
 use rowlock_jepsen_workload::{pay, stage};
@@ -44,6 +49,8 @@ pub const SUCCESSOR: &str = "successor-";
 const STEP_MAX: Duration = Duration::from_secs(120);
 /// A command is killed within this time after it has announced a step.
 const KILL_DELAY_MS: u64 = 80;
+/// Time for which a node stays down after a second fault.
+const DOWN_MS: Range<u64> = 100..2_000;
 /// No hold ends before its payment, however long that is repeated.
 const HOLD_TTL_MS: u64 = 600_000;
 
@@ -56,6 +63,9 @@ pub struct Site {
     /// Held while backups need the cluster.
     pub backup_turn: Arc<Mutex<()>>,
     pub record: Recorder<Line>,
+    /// The kinds of fault that are to come during others.
+    pub accompanying: Vec<Kind>,
+    second_faults: std::sync::Mutex<Vec<Fault>>,
     /// The workloads' clients, and their certificates.
     clients: Vec<Client>,
     files: Option<Files>,
@@ -75,9 +85,16 @@ impl Site {
             lists_lag: false,
             backup_turn: Arc::default(),
             record,
+            accompanying: Vec::new(),
+            second_faults: std::sync::Mutex::default(),
             clients,
             files,
         })
+    }
+
+    /// Returns the second faults that have struck since the last call.
+    pub(super) fn take_second_faults(&self) -> Vec<Fault> {
+        std::mem::take(&mut *lock(&self.second_faults))
     }
 }
 
@@ -111,6 +128,40 @@ impl<'a> Operator<'a> {
         }
         running.kill().await;
         Ok(None)
+    }
+
+    /// Waits until just after a command has announced any of `steps`. Returns true if it still runs then.
+    async fn reaches(&mut self, running: &mut Running, steps: &[&str]) -> bool {
+        let delay = Duration::from_millis(self.random.random_range(0..KILL_DELAY_MS));
+        let has_announced = running.says_any(steps, 2 * STEP_MAX).await;
+        sleep(delay).await;
+        has_announced && !running.has_ended()
+    }
+
+    /// Kills a node as a second fault, and starts it again after a while. `target` describes the node and the moment.
+    async fn strike(
+        &mut self,
+        cluster: &mut Cluster,
+        node: u64,
+        kind: Kind,
+        target: String,
+    ) -> Result<(), Error> {
+        // Killing would hide that a node has ended by itself.
+        if let Some(finding) = cluster.crashed().pop() {
+            return Err(Error::Found(finding));
+        }
+
+        let clock = self.site.record.clock();
+        let start_ns = clock.now_ns();
+        let down_for = Duration::from_millis(self.random.random_range(DOWN_MS));
+        cluster.kill(node).await?;
+        sleep(down_for).await;
+        cluster.restart(node)?;
+
+        let end_ns = clock.now_ns();
+        tracing::info!(%kind, target, start_ns, end_ns, "fault healed");
+        lock(&self.site.second_faults).push(Fault { kind, target, start_ns, end_ns });
+        Ok(())
     }
 
     /// Kills a command early, and then at one of `steps`: a command that waits reaches them too late for a timer.
@@ -173,6 +224,15 @@ impl<'a> Operator<'a> {
             self.site.record.append(|at_ns| Line::Sale { shard, at_ns, when, error });
         }
     }
+}
+
+/// Returns the node that leads most shards, apart from `spared`.
+async fn busiest_leader(cluster: &Cluster, spared: Option<u64>) -> Result<u64, Error> {
+    let mut leaders = admin::leaders(&cluster.direct_addresses()).await;
+    leaders.retain(|&node, _| Some(node) != spared);
+
+    let busiest = leaders.into_iter().max_by_key(|(_, shards)| shards.len());
+    busiest.map(|(node, _)| node).ok_or_else(|| Error::Tool("no node answers".to_owned()))
 }
 
 async fn open(client: &Client, event: EventId, seats: u32) -> Result<(), rowlock_client::Error> {

@@ -2,16 +2,22 @@
 
 use std::path::Path;
 
+use rand::RngExt as _;
+use rowlock_jepsen_base::history::faults::Kind;
+use rowlock_jepsen_workload::retry::PAUSE;
 use rowlock_proto::v1::SetAddress;
 use rowlock_proto::v1::change_request::Change;
+use tokio::time::Instant;
 
-use super::{Operator, STEP_MAX, Site, eventually, found, succeeded};
+use super::{Operator, STEP_MAX, Site, busiest_leader, eventually, found, succeeded};
 use crate::admin;
 use crate::nemesis::Error;
-use crate::recovery::tool::Rowctl;
+use crate::recovery::tool::{Rowctl, Running};
 use crate::supervisor::Cluster;
 
 const STEPS: &[&str] = &["checking the data", "removing the old", "its store aside", "copying"];
+/// The steps at which the repair is under way. The command announces only those that it happens to see.
+const PROGRESS: &[&str] = STEPS.split_at(1).1;
 /// A node has this file once it has ordered its own repair, which it does only once a day.
 const LAST_AUTOMATIC_REPAIR: &str = "last-automatic-repair";
 
@@ -77,7 +83,13 @@ pub(crate) async fn find_and_rebuild(
     // A flush may have replaced the file by a sound one.
     let is_missed = !is_named && file.exists();
     operator.expect_sales("with a damaged replica").await;
-    operator.repair(cluster, node, if is_named { &[] } else { &["--force"] }).await?;
+
+    let flags: &[&str] = if is_named { &[] } else { &["--force"] };
+    if site.accompanying.contains(&Kind::KillInRepair) {
+        Box::pin(operator.repair_with_second_fault(cluster, node, flags)).await?;
+    } else {
+        operator.repair(cluster, node, flags).await?;
+    }
     if is_missed {
         return Err(found(format!("`rowctl verify` missed the damage in {}", file.display())));
     }
@@ -106,4 +118,69 @@ impl Operator<'_> {
         }
         Ok(())
     }
+
+    /// Kills the node under repair or another leader, and perhaps the command too. The repair must go on.
+    async fn repair_with_second_fault(
+        &mut self,
+        cluster: &mut Cluster,
+        node: u64,
+        flags: &[&str],
+    ) -> Result<(), Error> {
+        let (rowctl, id) = (Rowctl::of(cluster)?, node.to_string());
+        let command = ["node", "repair", &id];
+        let (kills_repaired, kills_command): (bool, bool) = self.random.random();
+        let first_step = self.random.random_range(0..PROGRESS.len());
+        let victim =
+            if kills_repaired { node } else { busiest_leader(cluster, Some(node)).await? };
+
+        let mut running = rowctl.spawn(&[&command, flags].concat())?;
+        if !self.reaches(&mut running, &PROGRESS[first_step..]).await {
+            // The repair ended before that step, so a second one is struck at its beginning.
+            succeeded(running.ended(STEP_MAX).await)?;
+            running = rowctl.spawn(&["node", "repair", &id, "--force"])?;
+            if !self.reaches(&mut running, PROGRESS).await {
+                return succeeded(running.ended(STEP_MAX).await).map(drop);
+            }
+        }
+
+        let mut target = format!("{victim} during the repair of {node}");
+        let surviving = if kills_command {
+            target.push_str(", and rowctl");
+            running.kill().await;
+            None
+        } else {
+            Some(running)
+        };
+        self.strike(cluster, victim, Kind::KillInRepair, target).await?;
+
+        let mut running = surviving.map_or_else(|| rowctl.spawn(&command), Ok)?;
+        if kills_repaired {
+            keep_starting(cluster, node, &mut running).await?;
+        }
+        let exit = running.ended(STEP_MAX).await.map_err(found)?;
+        if exit.json["outcome"] != "repaired" {
+            // The command may have given up on a node that was down, and is then repeated.
+            self.repair(cluster, node, &[]).await?;
+        }
+
+        await_peers(cluster).await?;
+        self.expect_sales("after a second fault in a repair").await;
+        Ok(())
+    }
+}
+
+/// Restarts a node whenever it exits, as systemd does, until the command ends. A node that has not yet learned of its
+/// repair rightly refuses to run on its damaged store.
+async fn keep_starting(
+    cluster: &mut Cluster,
+    node: u64,
+    running: &mut Running,
+) -> Result<(), Error> {
+    let deadline = Instant::now() + STEP_MAX;
+    while !running.has_ended() && Instant::now() < deadline {
+        if cluster.ends(node, PAUSE).await?.is_some() {
+            cluster.restart(node)?;
+        }
+    }
+    Ok(())
 }

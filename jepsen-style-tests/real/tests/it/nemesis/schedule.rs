@@ -70,3 +70,9 @@ fn two_minutes_have_room_for_the_runbooks() {
     let last = steps.iter().filter(|step| step.is_last()).map(|step| step.kind);
     assert!(last.eq([Kind::TakeOver, Kind::Repair, Kind::LostZone]));
 }
+
+#[test]
+fn overdue_second_fault_is_made_up_with_the_last_faults() {
+    let overdue = vec![Kind::Pause, Kind::LostDisk, Kind::KillInRepair];
+    assert_eq!(make_up(overdue), [Kind::LostDisk, Kind::KillInRepair]);
+}
