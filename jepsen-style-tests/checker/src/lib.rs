@@ -83,6 +83,7 @@ pub const CHECKS: &[(&str, &str)] = &[
         "a restore is a prefix of each shard's history, neither too short nor too long",
     ),
     ("recovery", "shards sell during repairs and without a zone, and never after their seal"),
+    (recovery::CERTIFICATES, "after a renewal, every server uses its new certificate"),
     ("engine", "shops with their own provider get each seat once, and no charge without seats"),
     ("shops", "each order's charges less its refunds are the price of its seats"),
     ("orders", "after each step, every view of an order matches the order model"),

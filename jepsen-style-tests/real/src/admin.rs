@@ -8,6 +8,7 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
+use anyhow::Context as _;
 use rowlock_proto::v1;
 use rowlock_proto::v1::cluster_client::ClusterClient;
 use rowlock_proto::v1::diagnosis_client::DiagnosisClient;
@@ -15,6 +16,7 @@ use rowlock_proto::v1::members_client::MembersClient;
 use rowlock_proto::v1::repair_client::RepairClient;
 use rowlock_tls::Tls;
 use tonic::Code;
+use tonic::transport::server::Connected as _;
 use tonic::transport::{Channel, Endpoint};
 
 /// Timeout of one question.
@@ -83,6 +85,18 @@ pub async fn metrics(address: &Address) -> Result<String, Error> {
     let request = v1::MetricsRequest {};
     let ask = async { Ok(DiagnosisClient::new(address.connect().await?).metrics(request).await?) };
     Ok(within(DIGEST_TIMEOUT, ask).await?.into_inner().text)
+}
+
+/// Returns the expiry of the certificate that a node presents in a new handshake, in seconds since 1970.
+pub async fn presented_expiry(address: &Address) -> Result<u64, Error> {
+    let handshake = async {
+        let tls = address.tls.as_ref().context("the cluster has no TLS")?;
+        // A gRPC channel hides the certificate. The node closes this connection, since an operator may send no frames.
+        let connection = Box::pin(tls.connect_framed(&address.to_string())).await?;
+        let expiry = connection.and_then(|connection| connection.connect_info().expires_unix_s());
+        expiry.context("the handshake shows no certificate")
+    };
+    within(DIGEST_TIMEOUT, handshake).await
 }
 
 /// Has a node check its files and compare its replicas, after which its alarms are current. Returns the reason if the

@@ -1,13 +1,21 @@
 //! The certificates of one cluster, from a CA of its own. Each process has the role that it has in production.
+//!
+//! Each holder uses copies of its files, as on a machine of its own: a change in the CA's folder reaches it only when it
+//! is installed, and replacing its files changes nothing for the others.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
+use anyhow::Context as _;
 use rowlock_cluster_admin::certs::{Authority, Issued};
 use rowlock_tls::{Files, Role, Tls};
 
-const DAYS: u32 = 365;
-const NAME: &str = "fault-suite";
+pub const DAYS: u32 = 365;
+/// The name of the operator, and of the API servers.
+pub const NAME: &str = "fault-suite";
+/// Folder of the holders' copies, within that of the CA.
+const INSTALLED: &str = "installed";
 
 /// The default is for a cluster without TLS.
 #[derive(Clone, Debug, Default)]
@@ -30,6 +38,18 @@ impl Credentials {
             operator: open(Role::Operator)?,
             api: open(Role::Api)?,
         })
+    }
+
+    /// Returns the folder of the CA.
+    pub fn dir(&self) -> Option<&Path> {
+        self.dir.as_deref()
+    }
+
+    /// Returns the newest certificate that the CA has issued for a holder.
+    pub fn newest(&self, role: Role, name: &str) -> anyhow::Result<Issued> {
+        let authority = Authority::open(self.dir().context("the cluster has no TLS")?)?;
+        let newest = authority.current(&authority.identity(role, name)?)?;
+        newest.with_context(|| format!("{role}/{name} has no certificate"))
     }
 
     pub fn operator(&self) -> Option<Tls> {
@@ -67,11 +87,29 @@ impl Credentials {
 
 fn issue(dir: &Path, role: Role, name: &str) -> anyhow::Result<Files> {
     let authority = Authority::open(dir)?;
-    let Issued { cert, key, .. } = authority.issue(&authority.identity(role, name)?, &[], DAYS)?;
-    // Each holder has a copy, as on a machine of its own: replacing it changes nothing for the others.
-    let ca = cert.with_extension("ca");
-    std::fs::copy(dir.join("ca.crt"), &ca)?;
-    Ok(Files { ca, cert, key })
+    let issued = authority.issue(&authority.identity(role, name)?, &[], DAYS)?;
+
+    fs::create_dir_all(dir.join(INSTALLED))?;
+    let files = install(&issued)?;
+    fs::copy(dir.join("ca.crt"), &files.ca)?;
+    Ok(files)
+}
+
+/// Copies a certificate and its key over those that their holder uses. Returns the holder's files.
+pub fn install(issued: &Issued) -> io::Result<Files> {
+    let Issued { identity, .. } = issued;
+    let folder = issued.cert.with_file_name(INSTALLED);
+    let file =
+        |ending: &str| folder.join(format!("{}-{}.{ending}", identity.role(), identity.name()));
+    let files = Files { ca: file("ca"), cert: file("crt"), key: file("key") };
+
+    // Both are copied before either is renamed: a process that starts needs a key that matches its certificate.
+    let (new_cert, new_key) = (file("crt.new"), file("key.new"));
+    fs::copy(&issued.cert, &new_cert)?;
+    fs::copy(&issued.key, &new_key)?;
+    fs::rename(new_key, &files.key)?;
+    fs::rename(new_cert, &files.cert)?;
+    Ok(files)
 }
 
 fn flags(Files { ca, cert, key }: &Files) -> Vec<String> {

@@ -146,6 +146,12 @@ impl Kinds {
                 kinds.scheduled.push(first);
             }
         }
+
+        // A renewal needs a fault that it can accompany.
+        let has_only_last = kinds.scheduled.iter().all(|kind| schedule::LAST.contains(kind));
+        if has_only_last && kinds.accompanying.contains(&Kind::RenewCertificates) {
+            kinds.scheduled.push(Kind::KillRandom);
+        }
         kinds
     }
 
@@ -165,7 +171,10 @@ impl Kinds {
                 Some(_) if options.length < upgrade::LENGTH_MIN => return Err(NotRun::NoTime),
                 Some(old) => self.upgrade = Some(old.clone()),
             },
-            Kind::KillInRepair | Kind::KillInTakeOver => self.accompanying.push(kind),
+            Kind::RenewCertificates if !options.setup.tls => return impossible("needs TLS"),
+            Kind::KillInRepair | Kind::KillInTakeOver | Kind::RenewCertificates => {
+                self.accompanying.push(kind);
+            }
             _ if kind.hits_api() && !has_apis => {
                 return impossible("no workload of this run uses HTTP");
             }

@@ -128,6 +128,7 @@ pub const fn needs(kind: Kind) -> Needs {
             (&[], 1, 0)
         }
         Kind::Reorder | Kind::SlowLink | Kind::ResetLinks | Kind::RollingUpgrade => (&[], 1, 0),
+        Kind::RenewCertificates => (&[], 1, 0),
         Kind::KillAll | Kind::PauseLeader => (&[], 1, 1),
         Kind::BitFlipWal | Kind::TruncateWal | Kind::BitFlipManifest | Kind::TruncateSst => {
             (&[], 3, 5)

@@ -7,6 +7,7 @@ use rowlock_jepsen_base::history::faults::Kind;
 use rowlock_jepsen_base::history::recorder::Clock;
 use rowlock_jepsen_base::history::setup::Setup;
 use rowlock_jepsen_checker::analysis::analyze;
+use rowlock_jepsen_checker::recovery::CERTIFICATES;
 use rowlock_jepsen_real::nemesis;
 use rowlock_jepsen_real::nemesis::runbooks::{Site, lost_majority};
 use rowlock_jepsen_real::nemesis::schedule::Step;
@@ -105,4 +106,23 @@ async fn take_over_ends_well_after_a_second_fault() {
         let is_sound = played.findings.is_empty() && played.missed.is_empty();
         assert!(is_struck && is_sound, "{played:?} in {}", dir.keep().display());
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nodes_present_the_certificates_that_were_renewed_during_a_pause() {
+    let dir = tempfile::tempdir().unwrap();
+    let (history, clock) = (dir.path().join("history.jsonl"), Clock::start());
+    let (mut cluster, mut site) = start(dir.path(), &history, clock).await;
+    site.accompanying = vec![Kind::RenewCertificates];
+
+    let lasts = Duration::from_secs(1);
+    let mut steps = vec![Step { kind: Kind::Pause, at: Duration::ZERO, lasts, pick: 0 }];
+    let played = nemesis::play(&mut cluster, &site, &mut steps, clock).await;
+    assert!(played.findings.is_empty() && played.missed.is_empty(), "{played:?}");
+
+    site.record.close().unwrap();
+    let mut found = analyze(&history, &[].into()).unwrap();
+    found.violations.retain(|it| it.check == CERTIFICATES);
+    assert_eq!(found.violations, []);
+    assert_eq!(found.cases.counts()[CERTIFICATES].checked, 3);
 }

@@ -190,6 +190,13 @@ impl Web {
         self.tokens.access_token(subject, role)
     }
 
+    /// Returns the text of a server's metrics, unless it does not answer.
+    pub async fn metrics(&self, server: usize) -> Option<String> {
+        let request = Request::builder().uri("/metrics").body(Bytes::new()).ok()?;
+        let response = self.exchange(server, request).await.1?;
+        String::from_utf8(response.into_body().to_vec()).ok()
+    }
+
     /// Delivers a webhook of the payment provider. Returns true if the server accepted it.
     pub async fn notify(&self, server: usize, signature: &str, body: &str) -> bool {
         let server = self.server(server);

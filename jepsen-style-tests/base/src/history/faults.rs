@@ -119,6 +119,8 @@ named_enum! {
         KillInRepair = "kill-in-repair",
         /// During a [`Self::TakeOver`], a new node or an old leader is killed.
         KillInTakeOver = "kill-in-take-over",
+        /// All certificates are renewed during another fault. The servers must then use the new ones.
+        RenewCertificates = "renew-certificates",
     }
 }
 
@@ -212,8 +214,9 @@ impl FaultLog {
 
     /// True if no fault of the cluster overlaps the time between `from_ns` and `to_ns`.
     pub fn quiet(&self, from_ns: u64, to_ns: u64) -> bool {
-        let mut faults =
-            self.faults.iter().filter(|fault| !fault.kind.hits_api() && !fault.kind.is_backup());
+        let disturbs =
+            |kind: Kind| !kind.hits_api() && !kind.is_backup() && kind != Kind::RenewCertificates;
+        let mut faults = self.faults.iter().filter(|fault| disturbs(fault.kind));
         self.recorded
             && faults.all(|fault| fault.end_ns < from_ns || fault.start_ns > to_ns)
             && self.unrest.iter().all(|&(start_ns, end_ns)| end_ns < from_ns || start_ns > to_ns)

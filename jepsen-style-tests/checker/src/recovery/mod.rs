@@ -3,6 +3,7 @@
 //! - Every shard sells while a zone is lost or a node is rebuilt, and after each runbook.
 //! - A sealed cluster answers nothing, and its log stays where the successor took it over.
 //! - A sale that reached the survivor of a lost majority is in the cluster that is restored from it.
+//! - After a renewal, every server uses its new certificate.
 //!
 //! The workloads go on across a take-over, so their checkers find whatever it loses. An answer's revision tells which
 //! cluster gave it.
@@ -10,6 +11,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use rowlock_jepsen_base::history::faults::Kind;
 use rowlock_jepsen_base::history::{Operation, Outcome};
 use rowlock_proto::backup::restores;
 use serde::{Deserialize, Serialize};
@@ -18,6 +20,8 @@ use super::cases::Cases;
 use super::{Violation, describe, record};
 
 const CHECK: &str = "recovery";
+/// Renewals are counted apart, so that a verdict shows how many servers were looked at.
+pub const CERTIFICATES: &str = "certificates";
 const REPORTED_MAX: usize = 5;
 
 /// One observation during a runbook.
@@ -40,6 +44,17 @@ pub enum Line {
     },
     /// An event's paid bookings before a majority was lost, and in the restored cluster.
     Survived { event: String, acknowledged: BTreeSet<String>, restored: BTreeSet<String> },
+    /// A server after a renewal. Certificates are known by their expiry, in seconds since 1970.
+    Renewed {
+        server: String,
+        at_ns: u64,
+        /// The fault during which the files were replaced.
+        during: Kind,
+        old_expiry_s: u64,
+        new_expiry_s: u64,
+        /// Of the last certificate that the server showed in a long wait for the new one.
+        used_expiry_s: Option<u64>,
+    },
 }
 
 /// Returns the path of the record, which lies beside the history.
@@ -50,8 +65,20 @@ pub fn path_of(history: &Path) -> PathBuf {
 pub fn check(lines: &[Line], operations: &[Operation], cases: &mut Cases) -> Vec<Violation> {
     let mut found = Vec::new();
     for line in lines {
-        cases.count(CHECK, "observations", 1);
+        if matches!(line, Line::Renewed { .. }) {
+            cases.count(CERTIFICATES, "servers", 1);
+        } else {
+            cases.count(CHECK, "observations", 1);
+        }
+
         match line {
+            Line::Renewed { server, at_ns, during, old_expiry_s, new_expiry_s, used_expiry_s } => {
+                let fault = renewal_fault(*old_expiry_s, *new_expiry_s, *used_expiry_s);
+                found.extend(fault.map(|fault| {
+                    let what = format!("after a renewal during {during}, {server} {fault}");
+                    Violation::new(CERTIFICATES, what).at(*at_ns).with("renewal", line)
+                }));
+            }
             Line::Sale { shard, at_ns, when, error } => found.extend(error.iter().map(|error| {
                 let what = format!("shard {shard} sold nothing {when}: {error}");
                 Violation::new(CHECK, what).at(*at_ns)
@@ -93,6 +120,16 @@ pub fn check(lines: &[Line], operations: &[Operation], cases: &mut Cases) -> Vec
         }
     }
     found
+}
+
+fn renewal_fault(old_s: u64, new_s: u64, used_s: Option<u64>) -> Option<&'static str> {
+    match used_s {
+        _ if new_s <= old_s => Some("got no certificate that lasts longer"),
+        None => Some("showed no certificate"),
+        Some(used_s) if used_s == new_s => None,
+        Some(used_s) if used_s == old_s => Some("still uses the old certificate"),
+        Some(_) => Some("uses neither the old certificate nor the new one"),
+    }
 }
 
 /// The other checkers say nothing about a take-over unless the history has answers from before and after it.

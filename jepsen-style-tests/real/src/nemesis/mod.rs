@@ -29,6 +29,7 @@ use rowlock_jepsen_base::history::recorder::Clock;
 use crate::supervisor::{self, Cluster};
 use crate::{admin, disk};
 use loss::Loss;
+use runbooks::renewal::Renewal;
 use runbooks::{Site, lost_writes, lost_zone, take_over};
 use schedule::Step;
 
@@ -128,11 +129,24 @@ pub async fn play(
 ) -> Played {
     let mut played = Played::default();
     let last_at = steps.iter().find(|step| step.is_last()).map(|step| step.at);
-    for step in std::mem::take(steps) {
+    for (number, step) in std::mem::take(steps).into_iter().enumerate() {
         if !step.is_last() && last_at.is_some_and(|at| clock.elapsed() >= at) {
             continue;
         }
         steps.push(step);
+
+        // `rowctl` runs in the pause before the fault, so that the files can be installed in the middle of it.
+        let mut renewal = None;
+        if site.accompanying.contains(&Kind::RenewCertificates)
+            && schedule::has_renewal(number, &step)
+        {
+            let start_ns = clock.now_ns();
+            match Box::pin(Renewal::issue(cluster, site, number, step.pick)).await {
+                Ok(issued) => renewal = Some(issued),
+                Err(error) => played.add(Kind::RenewCertificates, start_ns, clock, Err(error)),
+            }
+        }
+
         tokio::time::sleep_until(clock.at(step.at)).await;
         if step.kind == Kind::TakeOver {
             drop(site.backup_turn.lock().await);
@@ -141,7 +155,13 @@ pub async fn play(
         let (ids, replicas) = (cluster.ids(), cluster.replicas());
         let aim = Aim { ids, replicas, pick: step.pick, lasts: step.lasts };
         let start_ns = clock.now_ns();
-        let acted = Box::pin(act(cluster, site, step.kind, &aim)).await;
+        let install = async {
+            let renewal = renewal.as_ref()?;
+            tokio::time::sleep(step.lasts / 4).await;
+            Some((clock.now_ns(), renewal.install()))
+        };
+        let (acted, installed) =
+            tokio::join!(Box::pin(act(cluster, site, step.kind, &aim)), install);
         played.findings.extend(cluster.crashed());
         if let Err(error) = mend(cluster) {
             played.findings.push(format!("failed to heal fault {}: {error}", step.kind));
@@ -149,6 +169,14 @@ pub async fn play(
         played.is_abandoned = step.kind == Kind::TakeOver && acted.is_err();
         played.add(step.kind, start_ns, clock, acted);
         played.faults.extend(site.take_second_faults());
+
+        if let Some((renewal, (installed_ns, installed))) = renewal.zip(installed) {
+            let renewed = match installed {
+                Ok(()) => Box::pin(renewal.observe(cluster, site, step.kind)).await,
+                Err(error) => Err(error.into()),
+            };
+            played.add(Kind::RenewCertificates, installed_ns, clock, renewed);
+        }
         if played.is_abandoned {
             break;
         }
@@ -217,7 +245,7 @@ async fn act(cluster: &mut Cluster, site: &Site, kind: Kind, aim: &Aim) -> Targe
         Kind::Backup | Kind::Archive | Kind::Restore | Kind::RestoreToTime => {
             Err(Error::Tool(format!("{kind} runs beside the schedule")))
         }
-        Kind::KillInRepair | Kind::KillInTakeOver => {
+        Kind::KillInRepair | Kind::KillInTakeOver | Kind::RenewCertificates => {
             Err(Error::Tool(format!("{kind} comes only during another fault")))
         }
         // API servers have their faults all the time, beside the schedule.

@@ -30,6 +30,9 @@ pub const LAST: [Kind; 7] = [
 /// Share of a run that these faults may take.
 const LAST_PERCENT_MAX: u32 = 60;
 
+/// Certificates are renewed during one of this many faults.
+const RENEWAL_INTERVAL: usize = 8;
+
 /// One fault to come.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Step {
@@ -46,6 +49,12 @@ impl Step {
     pub fn is_last(&self) -> bool {
         LAST.contains(&self.kind)
     }
+}
+
+/// Returns true if certificates are renewed during the step with this number. The last faults are left out, because they
+/// bring further certificates, or another CA.
+pub fn has_renewal(number: usize, step: &Step) -> bool {
+    number.is_multiple_of(RENEWAL_INTERVAL) && !step.is_last()
 }
 
 /// Time that a kind takes beyond [`PERIOD`].

@@ -82,3 +82,24 @@ fn second_fault_schedules_its_first_fault_once() {
     assert_eq!(of(&[Kind::KillInRepair, Kind::Repair]).scheduled, [Kind::Repair]);
     assert_eq!(of(&[Kind::Repair]).accompanying, []);
 }
+
+#[test]
+fn renewal_always_has_a_fault_to_accompany() {
+    let scheduled_with = |others: &[Kind]| {
+        let kinds = [others, &[Kind::RenewCertificates]].concat();
+        Kinds::of(&Options { kinds, ..options(60) }).scheduled
+    };
+
+    assert_eq!(scheduled_with(&[]), [Kind::KillRandom]);
+    assert_eq!(scheduled_with(&[Kind::Repair]), [Kind::Repair, Kind::KillRandom]);
+    assert_eq!(scheduled_with(&[Kind::Pause]), [Kind::Pause]);
+}
+
+#[test]
+fn renewal_without_tls_is_listed_as_not_run() {
+    let setup = Setup { tls: false, ..Setup::default() };
+    let kinds = Kinds::of(&Options { kinds: vec![Kind::RenewCertificates], setup, ..options(60) });
+
+    assert_eq!(kinds.not_run[&Kind::RenewCertificates].as_str(), "needs TLS");
+    assert_eq!(kinds.scheduled, []);
+}

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use rowlock_jepsen_base::history::Operation;
+use rowlock_jepsen_base::history::faults::Kind;
 use rowlock_jepsen_checker::cases::Cases;
 use rowlock_jepsen_checker::feed::{self, Evidence};
 use rowlock_jepsen_checker::recovery::{self, Line};
@@ -93,4 +94,36 @@ fn p3_sale_that_a_survivors_backup_lost_is_rejected() {
     };
     assert_eq!(found(survived(["a", "unanswered"]), &[]), "");
     assert!(found(survived(["b", "c"]), &[]).contains("lacks sales"));
+}
+
+fn renewed(new_expiry_s: u64, used_expiry_s: Option<u64>) -> Line {
+    Line::Renewed {
+        server: "node 2".to_owned(),
+        at_ns: 0,
+        during: Kind::Pause,
+        old_expiry_s: 100,
+        new_expiry_s,
+        used_expiry_s,
+    }
+}
+
+#[test]
+fn server_that_does_not_use_its_renewed_certificate_is_rejected() {
+    assert_eq!(found(renewed(200, Some(200)), &[]), "");
+    assert!(found(renewed(200, Some(100)), &[]).contains("node 2 still uses the old"));
+    assert!(found(renewed(200, Some(50)), &[]).contains("uses neither"));
+    assert!(found(renewed(200, None), &[]).contains("showed no certificate"));
+    assert!(found(renewed(100, Some(100)), &[]).contains("got no certificate"));
+}
+
+#[test]
+fn certificates_are_counted_only_where_they_were_renewed() {
+    let count = |line| {
+        let mut cases = Cases::default();
+        recovery::check(&[line], &[], &mut cases);
+        cases.counts().get(recovery::CERTIFICATES).map(|count| count.checked)
+    };
+
+    assert_eq!(count(renewed(200, Some(200))), Some(1));
+    assert_eq!(count(sealed(1, 1, true)), None);
 }

@@ -9,6 +9,7 @@
 pub mod lost_majority;
 pub(super) mod lost_writes;
 pub(super) mod lost_zone;
+pub(super) mod renewal;
 pub(super) mod repair;
 pub(super) mod take_over;
 

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use rowlock_jepsen_base::history::faults::Kind;
-use rowlock_jepsen_real::nemesis::schedule::{CALM, LAST, LEAD, PERIOD, beyond, make_up, schedule};
+use rowlock_jepsen_real::nemesis::schedule::{
+    CALM, LAST, LEAD, PERIOD, beyond, has_renewal, make_up, schedule,
+};
 
 /// The later kinds have no schedule.
 const KINDS: &[Kind] = Kind::ALL.split_at(Kind::LostMajority as usize).0;
@@ -75,4 +77,16 @@ fn two_minutes_have_room_for_the_runbooks() {
 fn overdue_second_fault_is_made_up_with_the_last_faults() {
     let overdue = vec![Kind::Pause, Kind::LostDisk, Kind::KillInRepair];
     assert_eq!(make_up(overdue), [Kind::LostDisk, Kind::KillInRepair]);
+}
+
+#[test]
+fn renewals_begin_with_the_first_fault_and_spare_the_last_ones() {
+    for seed in 0..50 {
+        let (steps, _) = schedule(seed, LONG, KINDS);
+        let with_renewal = steps.iter().enumerate().filter(|&(number, it)| has_renewal(number, it));
+        let with_renewal = Vec::from_iter(with_renewal.map(|(_, step)| *step));
+
+        assert_eq!(with_renewal[0], steps[0]);
+        assert!(with_renewal.len() >= 4 && with_renewal.iter().all(|step| !step.is_last()));
+    }
 }
