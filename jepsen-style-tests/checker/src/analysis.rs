@@ -54,6 +54,9 @@ pub fn analyze(path: &Path, ends: &BTreeMap<u32, u64>) -> Result<Analysis, histo
         let feed = shown.as_deref().unwrap_or_default();
         violations.extend(restore::check(&lines, operations, feed, cases));
     }
+    if let Some(lines) = history::lines(&record::path_of(path, restore::sales::RECORD))? {
+        violations.extend(restore::sales::check(&lines, cases));
+    }
     if let Some(lines) = shown {
         found.cases.count("feed", "shards", feed::shards(&lines));
         found.violations.extend(feed::check(&lines, &found.operations, ends));

@@ -82,6 +82,8 @@ pub const CHECKS: &[(&str, &str)] = &[
         restore::CHECK,
         "a restore is a prefix of each shard's history, neither too short nor too long",
     ),
+    (restore::sales::SEATS, "a restored cluster sells its free seats, and none that is sold"),
+    (restore::sales::ORDERS, "an API server repairs or reports each order that a restore divided"),
     ("recovery", "shards sell during repairs and without a zone, and never after their seal"),
     (recovery::CERTIFICATES, "after a renewal, every server uses its new certificate"),
     ("engine", "shops with their own provider get each seat once, and no charge without seats"),

@@ -47,6 +47,8 @@ pub struct ApiOptions {
     pub faults: Vec<Kind>,
     /// The program that they begin with, if it is not the one beside this program.
     pub program: Option<PathBuf>,
+    /// True for a restored copy of the run's cluster. It gets one server, which must not call the run's webhooks.
+    pub is_copy: bool,
 }
 
 /// See the module.
@@ -76,7 +78,12 @@ impl ApiTier {
         let program =
             options.program.clone().map_or_else(|| supervisor::sibling("rowlock-api"), Ok)?;
         let capture = if env.random(0x6672_6f6e_7400).random() { "apart" } else { "at-once" };
-        let addresses = supervisor::free_ports(SERVERS, env.seed ^ 0x6170_6900)?;
+        let (count, webhooks) = if options.is_copy {
+            (1, format!("--webhook-dir={}", options.dir.join("webhooks").display()))
+        } else {
+            (SERVERS, "--webhook-anywhere".to_owned())
+        };
+        let addresses = supervisor::free_ports(count, env.seed ^ 0x6170_6900)?;
         let mut endpoints = options.endpoints.clone();
         let mut servers = Vec::new();
         for (number, listen) in addresses.iter().enumerate() {
@@ -94,7 +101,7 @@ impl ApiTier {
                 "--mail-from=shop@shop.example".to_owned(),
                 "--public-url=http://shop.example".to_owned(),
                 format!("--webhook-key={}", key("signing").display()),
-                "--webhook-anywhere".to_owned(),
+                webhooks.clone(),
                 "--payment=stripe".to_owned(),
                 format!("--stripe-key-file={}", key("provider").display()),
                 format!("--stripe-url={}", psp.url),
@@ -189,6 +196,12 @@ impl ApiTier {
             server.start()?;
         }
         Ok(())
+    }
+
+    /// Returns the lines of the servers' logs that contain `text`.
+    pub async fn logged(&self, text: &str) -> Vec<String> {
+        let logs: String = self.servers.lock().await.iter().map(Process::log).collect();
+        logs.lines().filter(|line| line.contains(text)).map(str::to_owned).collect()
     }
 
     /// Restarts servers that ended by themselves. Returns these, and those that panicked.

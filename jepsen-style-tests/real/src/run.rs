@@ -240,6 +240,7 @@ async fn drive(
         flags: cluster.credentials().api_flags(),
         faults: kinds.of_apis.clone(),
         program: kinds.upgrade.as_ref().map(|old| old.api.clone()),
+        is_copy: false,
     };
     let keeps_feed = options.feed_changes.is_none();
     let started = SideWorkloads::start(env.clone(), &options.workloads, &api, keeps_feed).await;

@@ -146,7 +146,9 @@ pub const fn needs(kind: Kind) -> Needs {
         Kind::PartitionBridge | Kind::PartitionRing | Kind::KillMajority => (&[], 3, 0),
         Kind::AddNode | Kind::ShardMove | Kind::RemoveNode | Kind::LostDisk => (&[], 3, 8),
         // Their bounds need a majority of right clocks, and a log that outlives a replica.
-        Kind::Backup | Kind::Archive | Kind::Restore | Kind::RestoreToTime => (&[], 3, 0),
+        Kind::Backup | Kind::Archive | Kind::Restore | Kind::RestoreToTime | Kind::SellRestored => {
+            (&[], 3, 0)
+        }
         Kind::PacketLoss => (&[Tool::Packets], 1, 0),
         Kind::PacketReorder => (&[Tool::Queues], 1, 0),
         Kind::ClockJump | Kind::ClockRate => (&[Tool::Clocks], 1, 0),

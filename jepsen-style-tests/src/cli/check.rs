@@ -81,7 +81,7 @@ pub fn lies_beside_one_of(file: &Path, histories: &[PathBuf]) -> bool {
 
 fn record_names() -> impl Iterator<Item = &'static str> {
     let workloads = Workload::ALL.iter().copied().chain(http::workloads()).map(Workload::as_str);
-    let others = [WEB_CARTS, WEB_CROWD, restore::RECORD, age::check::CHECK];
+    let others = [WEB_CARTS, WEB_CROWD, restore::RECORD, restore::sales::RECORD, age::check::CHECK];
     workloads.chain(standalone::ALL.iter().map(|it| it.name)).chain(others)
 }
 

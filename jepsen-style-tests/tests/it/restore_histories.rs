@@ -5,6 +5,10 @@ use rowlock_jepsen_base::history::Function::{Confirm, Hold, Release};
 use rowlock_jepsen_base::history::{Observed, Operation, Outcome, Position, Value};
 use rowlock_jepsen_checker::cases::Cases;
 use rowlock_jepsen_checker::feed::{self, Evidence};
+use rowlock_jepsen_checker::record::End;
+use rowlock_jepsen_checker::restore::sales::{
+    self, Arranged, Orders, Purchase, Sale, Seats, Share,
+};
 use rowlock_jepsen_checker::restore::{self, Answer, Bounds, CLOCK_ERROR_NS, Line, Sample};
 use rowlock_proto::RequestKey;
 
@@ -135,4 +139,95 @@ fn state_that_is_no_prefix_is_rejected() {
     check("is restored as None", |it| it.line.samples[0].1 = None);
     check("is restored as Some", |it| it.line.samples[0].0.changes = 3);
     check("is restored as Some", |it| it.line.samples[0].0.digest = Some("b".to_owned()));
+}
+
+fn sale(seat: u32, booking: &str) -> Sale {
+    Sale { event: "evt".to_owned(), seat, booking: booking.to_owned() }
+}
+
+fn share(from: &str, to: &str) -> Share {
+    Share { from: from.to_owned(), to: to.to_owned() }
+}
+
+/// Seat 0 stays Ann's, and Bob is the first of two buyers of seat 1. One of two divided orders is repaired, and the other
+/// is left to an operator.
+fn restored_sales() -> sales::Line {
+    let purchase = |seat, end| Purchase { event: "evt".to_owned(), seat, end };
+    let taken = || End::Refused("seat-taken".to_owned());
+    let seats = Seats {
+        sold_before: [sale(0, "ann")].into(),
+        purchases: vec![
+            purchase(0, taken()),
+            purchase(1, End::Done("bob".to_owned())),
+            purchase(1, taken()),
+        ],
+        sold_after: [sale(0, "ann"), sale(1, "bob")].into(),
+    };
+
+    let orders = Orders {
+        unmatched_before: vec![share("bkg-1", "bkg-2"), share("bkg-3", "bkg-4")],
+        unmatched_after: vec![share("bkg-3", "bkg-4")],
+        given_up: vec!["can't repair an order lead=bkg-3 part=bkg-4".to_owned()],
+        arranged: Some(Arranged { share: share("bkg-1", "bkg-2"), lost_amount: 25, refunded: 25 }),
+    };
+    sales::Line { seats, orders, ..sales::Line::default() }
+}
+
+#[track_caller]
+fn check_sales(fault: &str, change: fn(&mut sales::Line)) {
+    let mut line = restored_sales();
+    change(&mut line);
+
+    let found = sales::check(&[line], &mut Cases::default());
+    assert!(found.iter().any(|it| it.what.contains(fault)), "{found:?}");
+}
+
+#[test]
+fn sales_and_repairs_of_a_restored_cluster_are_accepted_and_counted() {
+    let mut cases = Cases::default();
+    assert_eq!(sales::check(&[restored_sales()], &mut cases), []);
+    assert_eq!(cases.counts()[sales::SEATS].checked, 3);
+    assert_eq!(cases.counts()[sales::ORDERS].checked, 2);
+}
+
+#[test]
+fn restore_that_divided_no_order_counts_no_repair() {
+    let mut cases = Cases::default();
+    let line = sales::Line { orders: Orders::default(), ..restored_sales() };
+
+    assert_eq!(sales::check(&[line], &mut cases), []);
+    assert!(!cases.counts().contains_key(sales::ORDERS));
+}
+
+#[test]
+fn p1_restored_cluster_that_sells_a_seat_again_is_rejected() {
+    check_sales("the sold seat 0", |it| it.seats.purchases[0].end = End::Done("eve".to_owned()));
+    check_sales("the sold seat 1", |it| it.seats.purchases[2].end = End::Done("eve".to_owned()));
+    check_sales("sold to ann and to eve", |it| it.seats.sold_after.extend([sale(0, "eve")]));
+}
+
+#[test]
+fn restored_cluster_that_loses_a_sale_or_does_not_sell_is_rejected() {
+    check_sales("ann has lost seat 0", |it| it.seats.sold_after.retain(|sale| sale.seat != 0));
+    check_sales("bob has lost seat 1", |it| it.seats.sold_after.retain(|sale| sale.seat != 1));
+    check_sales("the free seat 1", |it| it.seats.purchases[1].end = End::Unknown);
+}
+
+#[test]
+fn p11_divided_order_that_is_not_repaired_is_rejected() {
+    check_sales("from bkg-3 to bkg-4 is neither", |it| it.orders.given_up.clear());
+    check_sales("from bkg-1 to bkg-2 is neither", |it| {
+        it.orders.unmatched_after.push(share("bkg-1", "bkg-2"));
+    });
+    check_sales("refunds 0", |it| it.orders.arranged.as_mut().unwrap().refunded = 0);
+    check_sales("refunds 50", |it| it.orders.arranged.as_mut().unwrap().refunded = 50);
+    check_sales("did not report", |it| it.orders.unmatched_before.clear());
+}
+
+#[test]
+fn unmatched_share_is_read_from_the_report_of_verify() {
+    let problem =
+        "the share from booking bkg-1 to bkg-2 was given up but not received: 25 minor units";
+    assert_eq!(Share::of_problem(problem), Some(share("bkg-1", "bkg-2")));
+    assert_eq!(Share::of_problem("A restore can divide a move"), None);
 }

@@ -6,7 +6,7 @@ use rowlock_jepsen_base::history::faults::Kind;
 use rowlock_jepsen_base::history::recorder::{Clock, Recorder};
 use rowlock_jepsen_base::history::setup::Setup;
 use rowlock_jepsen_checker::analysis::{Analysis, analyze};
-use rowlock_jepsen_checker::restore::CHECK;
+use rowlock_jepsen_checker::restore::{CHECK, sales};
 use rowlock_jepsen_real::admin;
 use rowlock_jepsen_real::recovery::backup::Backups;
 use rowlock_jepsen_real::recovery::tool::INJECTED_BUG;
@@ -61,15 +61,20 @@ async fn round(kinds: &[Kind], bug: &str) -> Analysis {
     let ends = admin::revisions(&cluster.direct_addresses()).await;
     followers.finish(&ends, WAIT_MAX).await.unwrap();
     let mut analysis = analyze(&history, &ends).unwrap();
-    analysis.violations.retain(|it| it.check == CHECK);
+    analysis.violations.retain(|it| [CHECK, sales::SEATS, sales::ORDERS].contains(&it.check));
     analysis
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn restores_by_a_killed_tool_are_prefixes_that_sell() {
-    let found = Box::pin(round(&[Kind::Restore, Kind::RestoreToTime], "")).await;
+    let kinds = [Kind::Restore, Kind::RestoreToTime, Kind::SellRestored];
+    let found = Box::pin(round(&kinds, "")).await;
     assert_eq!(found.violations, []);
-    assert_eq!(found.cases.counts()[CHECK].checked, 6, "three restores of two shards");
+
+    let counts = found.cases.counts();
+    assert_eq!(counts[CHECK].checked, 6, "three restores of two shards");
+    assert_eq!(counts[sales::SEATS].checked, 6, "three buyers in each shard");
+    assert_eq!(counts[sales::ORDERS].checked, 1, "the archive's end divides an order");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,6 +2,7 @@
 //!
 //! Owns: addresses, tokens, and the meaning of an answer's status. Must not: know what is asked; `words` does.
 
+pub mod buyer;
 pub mod mail_server;
 pub(crate) mod organiser;
 pub mod words;

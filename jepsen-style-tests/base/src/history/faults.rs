@@ -115,6 +115,8 @@ named_enum! {
         Restore = "restore",
         /// The same to the restore of a point in time.
         RestoreToTime = "restore-to-time",
+        /// An API server is started on a restored cluster. It must sell only free seats, and repair divided orders.
+        SellRestored = "sell-restored",
         /// During a [`Self::Repair`], the node under repair or another leader is killed, and perhaps `rowctl` too.
         KillInRepair = "kill-in-repair",
         /// During a [`Self::TakeOver`], a new node or an old leader is killed.
@@ -132,7 +134,10 @@ impl Kind {
 
     /// Returns true if it hits backups or restores. These run beside the other faults, and must not disturb sales.
     pub const fn is_backup(self) -> bool {
-        matches!(self, Self::Backup | Self::Archive | Self::Restore | Self::RestoreToTime)
+        matches!(
+            self,
+            Self::Backup | Self::Archive | Self::Restore | Self::RestoreToTime | Self::SellRestored
+        )
     }
 
     /// Returns the fault during which this one strikes, if it is a second fault.

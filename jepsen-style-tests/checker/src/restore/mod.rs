@@ -11,6 +11,7 @@
 //! | a time | all that was acknowledged, or is stamped, by then | all that was begun, and is stamped, by then |
 
 mod contents;
+pub mod sales;
 
 use std::collections::BTreeMap;
 

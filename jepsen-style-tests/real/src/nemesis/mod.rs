@@ -242,7 +242,7 @@ async fn act(cluster: &mut Cluster, site: &Site, kind: Kind, aim: &Aim) -> Targe
         Kind::RemoveNode => members::remove(cluster, aim).await,
         Kind::LostDisk => members::replace(cluster, aim).await,
         Kind::RollingUpgrade => Err(Error::Tool("an upgrade has a run of its own".to_owned())),
-        Kind::Backup | Kind::Archive | Kind::Restore | Kind::RestoreToTime => {
+        Kind::Backup | Kind::Archive | Kind::Restore | Kind::RestoreToTime | Kind::SellRestored => {
             Err(Error::Tool(format!("{kind} runs beside the schedule")))
         }
         Kind::KillInRepair | Kind::KillInTakeOver | Kind::RenewCertificates => {

@@ -4,7 +4,8 @@
 //!   create ─ archive ─ a time T ─ archive ─ create ─ prune, merge, verify ─ restores, beside `backup run`
 //! ```
 //!
-//! Each command is killed and repeated. A round restores the archive's end, T, and its first backup alone.
+//! Each command is killed and repeated. A round restores the archive's end, T, and its first backup alone. An API
+//! server then sells from the first of these, and from any other that has divided an order.
 //!
 //! Invariants:
 //! - A command that needs the cluster may fail during other faults, but must succeed in the end. All others must succeed
@@ -24,17 +25,17 @@ use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rowlock_jepsen_base::history::faults::{Fault, Kind};
 use rowlock_jepsen_base::history::recorder::Recorder;
-use rowlock_jepsen_checker::restore::{Bounds, CLOCK_ERROR_NS, Line, RECORD};
+use rowlock_jepsen_checker::restore::{Bounds, CLOCK_ERROR_NS, Line, RECORD, sales};
 use rowlock_jepsen_workload::cart::Carts;
 use rowlock_jepsen_workload::driver::WorkloadEnv;
-use rowlock_proto::EventId;
+use rowlock_proto::{EventId, UserId};
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::location;
 use super::markers::Markers;
 use super::restore::{Restored, Source};
 use super::tool::{Rowctl, Running};
 use super::turn::Turn;
+use super::{location, sale};
 use crate::nemesis::Played;
 use crate::supervisor::{Cluster, Layout};
 
@@ -66,6 +67,7 @@ pub struct Backups {
     markers: Vec<Markers>,
     archiver: Option<Running>,
     record: Recorder<Line>,
+    sales: Recorder<sales::Line>,
     faults: Vec<Fault>,
     /// Kills that are counted in `faults`.
     kills: usize,
@@ -91,6 +93,7 @@ impl Backups {
         Ok(Self {
             markers: Markers::open_all(env.client(0), &mut random).await?,
             record: env.recorder(RECORD)?,
+            sales: env.recorder(sales::RECORD)?,
             layout: cluster.layout().clone(),
             location: dir.join("location").display().to_string(),
             archiver: None,
@@ -109,7 +112,8 @@ impl Backups {
     pub async fn play(mut self, turn: Turn) -> Played {
         let played = Box::pin(self.rounds(turn)).await;
         self.stop_archiver().await;
-        let failure = played.and(self.record.close().context("write the record of restores")).err();
+        let closed = self.record.close().and(self.sales.close());
+        let failure = played.and(closed.context("write the records of restores")).err();
         let mut findings = self.rowctl.panics();
         findings.extend(failure.map(|error| format!("{error:#}")));
         Played { faults: self.faults, findings, ..Played::default() }
@@ -196,6 +200,16 @@ impl Backups {
         location::copy(&place.join(&base), &alone)?;
         // All shards but one get later segments, as if that one had lost its majority before the cluster was lost.
         let slowest = (round % 3 != 2).then(|| self.random.random_range(0..self.layout.shards));
+        let always_sells = self.kinds.contains(&Kind::SellRestored);
+        let mut divided = None;
+        if let Some(slowest) = slowest.filter(|_| always_sells && shards > 1) {
+            // The slowest shard's archive has been copied, so the restore loses this order's part.
+            let part = &self.markers[slowest as usize];
+            let lead = &self.markers[(slowest as usize + 1) % shards];
+            let buyer = UserId(self.random.random());
+            let sold = lead.sell_with(part, self.env.client(0), round, buyer).await;
+            divided = sold.context("sell an order for two dates")?;
+        }
         let later = self.catch_up().await?;
         for (shard, bounds) in (0..).zip(&mut of_end) {
             if slowest.is_some_and(|slowest| slowest != shard) {
@@ -212,10 +226,13 @@ impl Backups {
             name: format!("{what} of round {round}"),
             dir,
             bounds,
+            always_sells: false,
+            divided: None,
         };
+        let archives_end = source(Kind::Restore, "the archive's end", end, of_end);
         // A backup and an archive are judged by their restores.
         let sources = [
-            (Kind::Archive, source(Kind::Restore, "the archive's end", end, of_end)),
+            (Kind::Archive, Source { always_sells, divided, ..archives_end }),
             (
                 Kind::RestoreToTime,
                 source(Kind::RestoreToTime, "the time", time, vec![of_time; shards]),
@@ -223,7 +240,7 @@ impl Backups {
             (Kind::Backup, source(Kind::Restore, "the backup", alone, vec![of_base; shards])),
         ];
         let is_chosen = |(judged, it): &(Kind, Source)| {
-            self.kinds.contains(judged) || self.kinds.contains(&it.kind)
+            it.always_sells || self.kinds.contains(judged) || self.kinds.contains(&it.kind)
         };
         Ok(sources.into_iter().filter(is_chosen).map(|(_, source)| source).collect())
     }
@@ -335,6 +352,15 @@ impl Backups {
                 promised_ns,
                 ..line
             });
+        }
+
+        if self.kinds.contains(&Kind::SellRestored) {
+            let sold =
+                Box::pin(sale::sell(&restored, source, &self.env, &self.markers, events)).await;
+            if let Some(line) = sold.context("sell through an API server")? {
+                self.sales.append(|_| line);
+                self.note(Kind::SellRestored, &source.name, start_ns);
+            }
         }
         Box::pin(restored.finish(&self.markers, &mut self.random)).await
     }

@@ -9,8 +9,9 @@ use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 use rowlock_client::attributes::{AttributePatch, Holder};
-use rowlock_client::types::Booking;
-use rowlock_client::{Client, Error};
+use rowlock_client::combined::OrderShare;
+use rowlock_client::types::{Booking, DirectSale, Tender};
+use rowlock_client::{CLUSTER, Client, Error};
 use rowlock_jepsen_base::history::Value;
 use rowlock_jepsen_base::history::recorder::Clock;
 use rowlock_jepsen_checker::restore::{Answer, Line, Sample};
@@ -27,6 +28,10 @@ const HOLD_TTL_MS: u64 = 600_000;
 const PAGE: u32 = 500;
 /// Events of a shard that are sampled before a backup.
 const SAMPLES: usize = 12;
+/// Seats of each shard's event. The first is sold before any backup, and the second by each restored cluster.
+const SEATS: u32 = 64;
+/// Is sold by the API server of a restored cluster. Each later seat is for the order for two dates of one round.
+pub(super) const API_SEAT: u32 = 2;
 
 fn deadline() -> Instant {
     Instant::now() + ANSWER_MAX
@@ -36,7 +41,7 @@ fn deadline() -> Instant {
 #[derive(Debug)]
 pub(super) struct Markers {
     shard: ShardId,
-    /// The first of an event's two seats, sold before any backup.
+    /// The event's first seat, sold before any backup.
     sale: Booking,
     answers: Vec<Answer>,
     samples: Vec<(EventId, Sample)>,
@@ -49,12 +54,36 @@ impl Markers {
             let event = stage::id_in(client, shard, || random.random());
             let buyer = UserId(random.random());
             async move {
-                stage::publish_with_ttl(client, &stage::plain_map(2), HOLD_TTL_MS, event.0).await?;
+                stage::publish_with_ttl(client, &stage::plain_map(SEATS), HOLD_TTL_MS, event.0)
+                    .await?;
                 let sale = buy(client, event, 0, buyer).await?;
                 Ok(Self { shard, sale, answers: Vec::new(), samples: Vec::new() })
             }
         });
         try_join_all(opened).await
+    }
+
+    pub(super) const fn event(&self) -> EventId {
+        self.sale.event
+    }
+
+    /// Sells a seat of this shard's event and one of `other`'s, as one order for cash. Returns its lead and its part, or
+    /// `None` if it is refused: during a long fault, an API server may abort it as abandoned.
+    pub(super) async fn sell_with(
+        &self,
+        other: &Self,
+        client: &Client,
+        round: u64,
+        buyer: UserId,
+    ) -> Result<Option<[Booking; 2]>, Error> {
+        let seat = API_SEAT + 1 + u32::try_from(round).unwrap_or(SEATS);
+        match Box::pin(buy_two_dates(client, [self.event(), other.event()], seat, buyer)).await {
+            Err(error @ Error::Refused(_)) => {
+                tracing::warn!(%error, round, "the order that a restore was to divide was refused");
+                Ok(None)
+            }
+            bought => bought.map(Some),
+        }
     }
 
     /// Makes a change, and returns its time by the log's clock.
@@ -118,7 +147,7 @@ impl Markers {
         Ok(Line { shard, revision, markers, bookings: found, samples, ..Line::default() })
     }
 
-    /// Checks that a restored cluster remembers the first sale and its request, and sells only the other seat.
+    /// Checks that a restored cluster remembers the first sale and its request, and sells only a free seat.
     pub(super) async fn sell(&self, new: &Client) -> anyhow::Result<()> {
         let Booking { event, user, id, .. } = self.sale;
         let repeated = insist(deadline(), || new.hold(event, &[0], user, RequestKey(user.0))).await;
@@ -142,6 +171,38 @@ async fn buy(client: &Client, event: EventId, seat: u32, buyer: UserId) -> Resul
     Ok(insist(deadline(), || pay::buy_or_find(client, &held, buyer, key)).await?.value)
 }
 
+async fn buy_two_dates(
+    client: &Client,
+    [first, second]: [EventId; 2],
+    seat: u32,
+    buyer: UserId,
+) -> Result<[Booking; 2], Error> {
+    let seats = [seat];
+    let key = |step: u128| RequestKey(buyer.0 ^ step);
+    let lead = insist(deadline(), || client.hold(first, &seats, buyer, key(1))).await?.value;
+    let part = insist(deadline(), || client.hold(second, &seats, buyer, key(2))).await?.value;
+
+    let shares = [OrderShare::new(lead.id, lead.total), OrderShare::new(part.id, part.total)];
+    let begin = || client.begin_order(lead.id, &shares, CLUSTER, key(3));
+    let attempt = insist(deadline(), begin).await?.value.attempt;
+    let join = || client.join_order(part.id, lead.id, attempt, part.total, CLUSTER, key(4));
+    insist(deadline(), join).await?;
+    insist(deadline(), || client.prepare_order(lead.id, attempt, CLUSTER, key(5))).await?;
+
+    let sale = DirectSale {
+        tender: Tender::Cash,
+        amount: OrderShare::sum(&shares),
+        reference: "two dates".to_owned(),
+        reason: String::new(),
+    };
+    let sell = || client.sell_order(lead.id, attempt, sale.clone(), CLUSTER, key(6));
+    let sold = insist(deadline(), sell).await?.value;
+    if let Some(order) = sold.as_lead() {
+        insist(deadline(), || Box::pin(client.settle_parts(order))).await?;
+    }
+    Ok([lead, part])
+}
+
 fn if_found<T>(answer: Result<T, Error>) -> Result<Option<T>, Error> {
     match answer {
         Err(Error::Refused(refusal)) if refusal.code == ErrorCode::EventNotFound => Ok(None),
@@ -150,7 +211,7 @@ fn if_found<T>(answer: Result<T, Error>) -> Result<Option<T>, Error> {
 }
 
 /// Returns all bookings of an event, or none if it does not exist.
-async fn bookings(client: &Client, event: EventId) -> Result<Vec<Booking>, Error> {
+pub(super) async fn bookings(client: &Client, event: EventId) -> Result<Vec<Booking>, Error> {
     let mut all: Vec<Booking> = Vec::new();
     loop {
         let after = all.last().map_or(0, |last| last.id.locator().seq());

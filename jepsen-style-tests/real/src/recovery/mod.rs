@@ -7,5 +7,6 @@ pub mod backup;
 mod location;
 mod markers;
 pub mod restore;
+mod sale;
 pub mod tool;
 pub mod turn;

@@ -7,6 +7,7 @@ use anyhow::{Context as _, ensure};
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rowlock_client::Client;
+use rowlock_client::types::Booking;
 use rowlock_cluster_backup::time;
 use rowlock_jepsen_base::history::faults::Kind;
 use rowlock_jepsen_checker::restore::Bounds;
@@ -30,13 +31,17 @@ pub(super) struct Source {
     pub dir: PathBuf,
     /// By old shard.
     pub bounds: Vec<Bounds>,
+    /// True if an API server is to sell from it even if it has divided no order.
+    pub always_sells: bool,
+    /// The lead and the part of an order of which it has only the lead.
+    pub divided: Option<[Booking; 2]>,
 }
 
 /// A restored cluster.
 #[derive(Debug)]
 pub(super) struct Restored {
-    cluster: Cluster,
-    rowctl: Rowctl,
+    pub cluster: Cluster,
+    pub rowctl: Rowctl,
     pub client: Client,
     report: Value,
 }
@@ -112,7 +117,8 @@ impl Restored {
 }
 
 /// Each shard is restored to its own end, so a move between two or a change of a purchase may keep only one half. That is
-/// for API servers and operators to repair. `verify` looks for those only if it has found nothing else.
+/// for API servers and operators to repair, and `sale.rs` tests the servers' part. `verify` looks for those only if it
+/// has found nothing else.
 pub fn has_only_divided_moves(report: &Value) -> bool {
     let counts = [&report["unmatched_shares"], &report["divided_purchases"]];
     counts.iter().any(|count| count.as_u64().is_some_and(|count| count > 0))

@@ -14,7 +14,9 @@ fn invalid_history_file_is_reported() {
 #[test]
 fn only_files_with_the_name_of_a_record_are_read_as_one() {
     let is_record = |file: &str| lies_beside_one_of(file.as_ref(), &["a.jsonl".into()]);
-    for kind in ["faults", "feed", "recovery", "web", "user-list", "engine", "age"] {
+    for kind in
+        ["faults", "feed", "recovery", "restored-sales", "web", "user-list", "engine", "age"]
+    {
         assert!(is_record(&format!("a.{kind}.jsonl")), "{kind}");
     }
     assert!(!["a.jsonl", "a.bad.jsonl", "b.feed.jsonl"].into_iter().any(is_record));
