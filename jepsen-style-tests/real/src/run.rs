@@ -119,7 +119,9 @@ pub struct Options {
 /// Kinds of fault that a run can cause, and those that it can't.
 #[derive(Debug, Default)]
 pub struct Kinds {
-    scheduled: Vec<Kind>,
+    pub scheduled: Vec<Kind>,
+    /// These have no steps of their own, and come during scheduled faults.
+    pub accompanying: Vec<Kind>,
     /// API servers are killed and paused all the time, beside the other faults.
     pub of_apis: Vec<Kind>,
     /// Backups and restores run beside them too.
@@ -137,6 +139,18 @@ impl Kinds {
             if let Err(why) = kinds.add(kind, options) {
                 kinds.not_run.insert(kind, why);
             }
+        }
+
+        for first in kinds.accompanying.iter().filter_map(|kind| kind.first_fault()) {
+            if !kinds.scheduled.contains(&first) {
+                kinds.scheduled.push(first);
+            }
+        }
+
+        // A renewal needs a fault that it can accompany.
+        let has_only_last = kinds.scheduled.iter().all(|kind| schedule::LAST.contains(kind));
+        if has_only_last && kinds.accompanying.contains(&Kind::RenewCertificates) {
+            kinds.scheduled.push(Kind::KillRandom);
         }
         kinds
     }
@@ -157,6 +171,10 @@ impl Kinds {
                 Some(_) if options.length < upgrade::LENGTH_MIN => return Err(NotRun::NoTime),
                 Some(old) => self.upgrade = Some(old.clone()),
             },
+            Kind::RenewCertificates if !options.setup.tls => return impossible("needs TLS"),
+            Kind::KillInRepair | Kind::KillInTakeOver | Kind::RenewCertificates => {
+                self.accompanying.push(kind);
+            }
             _ if kind.hits_api() && !has_apis => {
                 return impossible("no workload of this run uses HTTP");
             }
@@ -222,6 +240,7 @@ async fn drive(
         flags: cluster.credentials().api_flags(),
         faults: kinds.of_apis.clone(),
         program: kinds.upgrade.as_ref().map(|old| old.api.clone()),
+        is_copy: false,
     };
     let keeps_feed = options.feed_changes.is_none();
     let started = SideWorkloads::start(env.clone(), &options.workloads, &api, keeps_feed).await;
@@ -236,6 +255,7 @@ async fn drive(
     }
     let mut site = Site::new(cluster, clients.clone(), &history, clock)?;
     site.api_tier = side_workloads.api_tier.clone();
+    site.accompanying.clone_from(&kinds.accompanying);
     site.lists_lag = options.workloads.contains(&Workload::UserList);
     let (mut steps, _) = schedule::schedule(options.seed, options.length, &kinds.scheduled);
     let replaced_at = steps.iter().find(|it| it.kind == Kind::TakeOver).map(|it| clock.at(it.at));
@@ -285,6 +305,10 @@ async fn drive(
     };
     // There was no time left for these, since earlier faults took longer than they should.
     kinds.not_run.extend(log.drop_late().into_iter().map(|kind| (kind, NotRun::NoTime)));
+    // These count only if they really happened, and while there were callers.
+    let counts = log.counts();
+    let absent = kinds.accompanying.iter().filter(|&kind| !counts.contains_key(kind));
+    kinds.not_run.extend(absent.map(|&kind| (kind, NotRun::NoTime)));
     log.write(&FaultLog::path_of(&history))?;
 
     findings.extend(end(cluster, &clients[0], &carts, &mut side_workloads).await);

@@ -128,6 +128,7 @@ pub const fn needs(kind: Kind) -> Needs {
             (&[], 1, 0)
         }
         Kind::Reorder | Kind::SlowLink | Kind::ResetLinks | Kind::RollingUpgrade => (&[], 1, 0),
+        Kind::RenewCertificates => (&[], 1, 0),
         Kind::KillAll | Kind::PauseLeader => (&[], 1, 1),
         Kind::BitFlipWal | Kind::TruncateWal | Kind::BitFlipManifest | Kind::TruncateSst => {
             (&[], 3, 5)
@@ -135,7 +136,7 @@ pub const fn needs(kind: Kind) -> Needs {
         Kind::RollingRestart => (&[], 1, 4),
         Kind::BitFlipSst | Kind::Repair | Kind::LostZone => (&[], 3, 8),
         Kind::TakeOver => (&[], 1, 40),
-        Kind::LostMajority => (&[], 3, 0),
+        Kind::LostMajority | Kind::KillInRepair | Kind::KillInTakeOver => (&[], 3, 0),
         Kind::LeaderTransfer
         | Kind::IsolateLeader
         | Kind::PartitionHalves
@@ -145,7 +146,9 @@ pub const fn needs(kind: Kind) -> Needs {
         Kind::PartitionBridge | Kind::PartitionRing | Kind::KillMajority => (&[], 3, 0),
         Kind::AddNode | Kind::ShardMove | Kind::RemoveNode | Kind::LostDisk => (&[], 3, 8),
         // Their bounds need a majority of right clocks, and a log that outlives a replica.
-        Kind::Backup | Kind::Archive | Kind::Restore | Kind::RestoreToTime => (&[], 3, 0),
+        Kind::Backup | Kind::Archive | Kind::Restore | Kind::RestoreToTime | Kind::SellRestored => {
+            (&[], 3, 0)
+        }
         Kind::PacketLoss => (&[Tool::Packets], 1, 0),
         Kind::PacketReorder => (&[Tool::Queues], 1, 0),
         Kind::ClockJump | Kind::ClockRate => (&[Tool::Clocks], 1, 0),

@@ -2,6 +2,7 @@
 //!
 //! Owns: addresses, tokens, and the meaning of an answer's status. Must not: know what is asked; `words` does.
 
+pub mod buyer;
 pub mod mail_server;
 pub(crate) mod organiser;
 pub mod words;
@@ -188,6 +189,13 @@ impl Web {
 
     pub fn token(&self, subject: &str, role: Role) -> String {
         self.tokens.access_token(subject, role)
+    }
+
+    /// Returns the text of a server's metrics, unless it does not answer.
+    pub async fn metrics(&self, server: usize) -> Option<String> {
+        let request = Request::builder().uri("/metrics").body(Bytes::new()).ok()?;
+        let response = self.exchange(server, request).await.1?;
+        String::from_utf8(response.into_body().to_vec()).ok()
     }
 
     /// Delivers a webhook of the payment provider. Returns true if the server accepted it.

@@ -115,6 +115,14 @@ named_enum! {
         Restore = "restore",
         /// The same to the restore of a point in time.
         RestoreToTime = "restore-to-time",
+        /// An API server is started on a restored cluster. It must sell only free seats, and repair divided orders.
+        SellRestored = "sell-restored",
+        /// During a [`Self::Repair`], the node under repair or another leader is killed, and perhaps `rowctl` too.
+        KillInRepair = "kill-in-repair",
+        /// During a [`Self::TakeOver`], a new node or an old leader is killed.
+        KillInTakeOver = "kill-in-take-over",
+        /// All certificates are renewed during another fault. The servers must then use the new ones.
+        RenewCertificates = "renew-certificates",
     }
 }
 
@@ -126,7 +134,19 @@ impl Kind {
 
     /// Returns true if it hits backups or restores. These run beside the other faults, and must not disturb sales.
     pub const fn is_backup(self) -> bool {
-        matches!(self, Self::Backup | Self::Archive | Self::Restore | Self::RestoreToTime)
+        matches!(
+            self,
+            Self::Backup | Self::Archive | Self::Restore | Self::RestoreToTime | Self::SellRestored
+        )
+    }
+
+    /// Returns the fault during which this one strikes, if it is a second fault.
+    pub const fn first_fault(self) -> Option<Self> {
+        match self {
+            Self::KillInRepair => Some(Self::Repair),
+            Self::KillInTakeOver => Some(Self::TakeOver),
+            _ => None,
+        }
     }
 }
 
@@ -199,8 +219,9 @@ impl FaultLog {
 
     /// True if no fault of the cluster overlaps the time between `from_ns` and `to_ns`.
     pub fn quiet(&self, from_ns: u64, to_ns: u64) -> bool {
-        let mut faults =
-            self.faults.iter().filter(|fault| !fault.kind.hits_api() && !fault.kind.is_backup());
+        let disturbs =
+            |kind: Kind| !kind.hits_api() && !kind.is_backup() && kind != Kind::RenewCertificates;
+        let mut faults = self.faults.iter().filter(|fault| disturbs(fault.kind));
         self.recorded
             && faults.all(|fault| fault.end_ns < from_ns || fault.start_ns > to_ns)
             && self.unrest.iter().all(|&(start_ns, end_ns)| end_ns < from_ns || start_ns > to_ns)

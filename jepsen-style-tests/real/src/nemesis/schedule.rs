@@ -30,6 +30,9 @@ pub const LAST: [Kind; 7] = [
 /// Share of a run that these faults may take.
 const LAST_PERCENT_MAX: u32 = 60;
 
+/// Certificates are renewed during one of this many faults.
+const RENEWAL_INTERVAL: usize = 8;
+
 /// One fault to come.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Step {
@@ -46,6 +49,12 @@ impl Step {
     pub fn is_last(&self) -> bool {
         LAST.contains(&self.kind)
     }
+}
+
+/// Returns true if certificates are renewed during the step with this number. The last faults are left out, because they
+/// bring further certificates, or another CA.
+pub fn has_renewal(number: usize, step: &Step) -> bool {
+    number.is_multiple_of(RENEWAL_INTERVAL) && !step.is_last()
 }
 
 /// Time that a kind takes beyond [`PERIOD`].
@@ -100,6 +109,7 @@ pub fn schedule(seed: u64, length: Duration, kinds: &[Kind]) -> (Vec<Step>, Vec<
 /// Returns the faults for a further run, of the `overdue` ones. Those that end a run get their own, where they begin at
 /// once.
 pub fn make_up(overdue: Vec<Kind>) -> Vec<Kind> {
-    let (last, others): (Vec<_>, Vec<_>) = overdue.into_iter().partition(|it| LAST.contains(it));
+    let is_last = |kind: &Kind| LAST.contains(&kind.first_fault().unwrap_or(*kind));
+    let (last, others): (Vec<_>, Vec<_>) = overdue.into_iter().partition(is_last);
     if last.is_empty() { others } else { last }
 }

@@ -70,3 +70,36 @@ fn api_servers_are_killed_and_paused_only_where_there_is_time() {
     assert_eq!(short.not_run[&Kind::KillApi], NotRun::NoTime);
     assert_eq!(Kinds::of(&options(20)).of_apis, [Kind::KillApi, Kind::PauseApi]);
 }
+
+#[test]
+fn second_fault_schedules_its_first_fault_once() {
+    let of = |kinds: &[Kind]| Kinds::of(&Options { kinds: kinds.to_vec(), ..options(60) });
+
+    let alone = of(&[Kind::KillInTakeOver]);
+    assert_eq!(alone.scheduled, [Kind::TakeOver]);
+    assert_eq!(alone.accompanying, [Kind::KillInTakeOver]);
+
+    assert_eq!(of(&[Kind::KillInRepair, Kind::Repair]).scheduled, [Kind::Repair]);
+    assert_eq!(of(&[Kind::Repair]).accompanying, []);
+}
+
+#[test]
+fn renewal_always_has_a_fault_to_accompany() {
+    let scheduled_with = |others: &[Kind]| {
+        let kinds = [others, &[Kind::RenewCertificates]].concat();
+        Kinds::of(&Options { kinds, ..options(60) }).scheduled
+    };
+
+    assert_eq!(scheduled_with(&[]), [Kind::KillRandom]);
+    assert_eq!(scheduled_with(&[Kind::Repair]), [Kind::Repair, Kind::KillRandom]);
+    assert_eq!(scheduled_with(&[Kind::Pause]), [Kind::Pause]);
+}
+
+#[test]
+fn renewal_without_tls_is_listed_as_not_run() {
+    let setup = Setup { tls: false, ..Setup::default() };
+    let kinds = Kinds::of(&Options { kinds: vec![Kind::RenewCertificates], setup, ..options(60) });
+
+    assert_eq!(kinds.not_run[&Kind::RenewCertificates].as_str(), "needs TLS");
+    assert_eq!(kinds.scheduled, []);
+}
