@@ -63,6 +63,7 @@ impl Model {
             Request::Reprice { event_no, prices } => self.reprice(*event_no, prices),
             Request::UpdateEvent { event_no, to } => self.update_event(*event_no, to),
             Request::Hold { event_no, user, key, cart } => self.hold(*event_no, *user, *key, cart),
+            Request::Import { event_no, user, orders } => self.import(*event_no, *user, orders),
             Request::Block { event_no, seats } => self.block(*event_no, seats),
             Request::Unblock { event_no, seats } => self.unblock(*event_no, seats),
             Request::ChangePlan { event_no, from, to, removed } => {

@@ -21,6 +21,7 @@ impl Event {
             removed: BTreeSet::new(),
             blocked_places: BTreeMap::new(),
             bookings: Vec::new(),
+            imports: Vec::new(),
             pause_reason: String::new(),
             ends_ms: 0,
             end_unannounced: false,

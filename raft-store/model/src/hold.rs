@@ -10,11 +10,45 @@ use crate::data::{
     SEATS_PER_HOLD_MAX, refuse,
 };
 
+/// A place with its price and its ticket type.
+pub(super) type PricedPlace = (Place, u64, String);
+
 impl Cart {
+    /// Returns a cart of exactly these places, each with its ticket type.
+    pub(super) fn of_places(places: &[Place], ticket_types: Vec<String>) -> Self {
+        let mut seats = Vec::new();
+        let mut areas: BTreeMap<u16, u32> = BTreeMap::new();
+        for place in places {
+            match *place {
+                Place::Seat(seat) => seats.push(seat),
+                Place::Area(area) => *areas.entry(area).or_default() += 1,
+            }
+        }
+
+        Self {
+            seats_only: false,
+            seats,
+            party: None,
+            areas: areas.into_iter().collect(),
+            ticket_types,
+            access_code: String::new(),
+            desk: false,
+        }
+    }
+
     pub fn quantity(&self) -> usize {
         let areas: usize = self.areas.iter().map(|&(_, count)| count as usize).sum();
         let party = self.party.as_ref().map_or(0, |party| party.size as usize);
         self.seats.len() + party + areas
+    }
+
+    /// Returns these seats, followed by the cart's places in areas.
+    pub(super) fn places_with(&self, seats: &[u32]) -> Vec<Place> {
+        let open = self
+            .areas
+            .iter()
+            .flat_map(|&(area, count)| std::iter::repeat_n(Place::Area(area), count as usize));
+        seats.iter().copied().map(Place::Seat).chain(open).collect()
     }
 
     pub(super) fn check_shape(&self) -> Option<Response> {
@@ -83,17 +117,10 @@ impl Model {
                 None => Ok(Vec::new()),
             },
         };
-        let places = |seats: &[u32]| -> Vec<Place> {
-            let open = cart
-                .areas
-                .iter()
-                .flat_map(|&(area, count)| std::iter::repeat_n(Place::Area(area), count as usize));
-            seats.iter().copied().map(Place::Seat).chain(open).collect()
-        };
         let found = found.and_then(|best| {
             let seats: Vec<u32> = seats.iter().copied().chain(best).collect();
             let ticket_types = event.ticket_types_of(cart, now)?;
-            let typed = places(&seats).into_iter().zip(ticket_types.iter().cloned());
+            let typed = cart.places_with(&seats).into_iter().zip(ticket_types.iter().cloned());
             let typed: Vec<_> = typed.collect();
             match event
                 .check_ticket_type_limits(&[], &typed)
@@ -115,40 +142,60 @@ impl Model {
                 return *response;
             }
         };
-        let places = places(&seats);
-        let categories = places.iter().map(|&place| event.category_of(place)).collect();
-        let prices = places
-            .iter()
-            .zip(&ticket_types)
-            .map(|(&place, ticket_type)| event.price_of(place, ticket_type));
-        let prices: Vec<u64> = prices.collect();
-        let (fees, access_code) = (event.terms.fees.clone(), cart.access_code.clone());
-        let (refund_policy, taxes) = (event.terms.refund_policy, event.terms.taxes.clone());
+        let priced = |(place, ticket_type): (Place, String)| {
+            (place, event.price_of(place, &ticket_type), ticket_type)
+        };
+        let places = cart.places_with(&seats).into_iter().zip(ticket_types);
+        let places: Vec<PricedPlace> = places.map(priced).collect();
+
+        let mut booking = event.new_hold(now, (user, key), cart, &places);
+        booking.terms.channel = channel;
+        event.bookings.push(booking.clone());
+        let number = u32::try_from(event.bookings.len()).unwrap_or(u32::MAX);
+        Response::Booking((event_no, number, booking))
+    }
+}
+
+impl Event {
+    /// Returns a hold under the current terms of the general sale. In `places`, the seats must come first.
+    pub(super) fn new_hold(
+        &self,
+        now: u64,
+        (user, key): (u64, u64),
+        cart: &Cart,
+        places: &[PricedPlace],
+    ) -> Booking {
         let terms = BookingTerms {
-            categories,
-            ticket_types,
-            fees,
-            taxes,
-            refund_policy,
-            channel,
-            access_code,
+            categories: places.iter().map(|(place, ..)| self.category_of(*place)).collect(),
+            ticket_types: places.iter().map(|(.., ticket_type)| ticket_type.clone()).collect(),
+            fees: self.terms.fees.clone(),
+            taxes: self.terms.taxes.clone(),
+            refund_policy: self.terms.refund_policy,
+            access_code: cart.access_code.clone(),
             ..BookingTerms::default()
         };
+
         // Places are listed singly, because two in one area may have different prices.
-        let open = places.iter().zip(&prices).filter_map(|(place, &price)| match place {
-            Place::Area(area) => Some((*area, 1, price)),
-            Place::Seat(_) => None,
-        });
-        let areas = open.collect();
-        let booking = Booking {
+        let (mut seats, mut prices, mut areas) = (Vec::new(), Vec::new(), Vec::new());
+        for &(place, price, _) in places {
+            match place {
+                Place::Seat(seat) => {
+                    seats.push(seat);
+                    prices.push(price);
+                }
+                Place::Area(area) => areas.push((area, 1, price)),
+            }
+        }
+
+        Booking {
             terms,
             user,
             key,
             state: BookingState::Held,
-            prices: prices[..seats.len()].to_vec(),
+            prices,
             seats,
             created_ms: now,
-            expires_ms: now + event.ttl_ms,
+            expires_ms: now + self.ttl_ms,
             payment_until_ms: 0,
             attempt: 0,
             intent: String::new(),
@@ -169,10 +216,7 @@ impl Model {
             link_version: 0,
             purchase: Purchase::default(),
             past_requests: PastRequests::default(),
-        };
-        event.bookings.push(booking.clone());
-        let number = u32::try_from(event.bookings.len()).unwrap_or(u32::MAX);
-        Response::Booking((event_no, number, booking))
+        }
     }
 }
 

@@ -22,6 +22,7 @@ mod event;
 mod exchange;
 mod hold;
 mod idempotency;
+mod imports;
 mod lifecycle;
 mod moves;
 pub mod organisations;

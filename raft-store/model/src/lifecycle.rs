@@ -279,10 +279,7 @@ impl Model {
             {
                 booking.record_refund_taxes(&booking.tax_lines(&[]), &[]);
                 booking.add_refund(0, booking.total());
-                // A refund of zero is not sent to the provider.
-                if let Some((_, 0, name)) = booking.refunds.last_mut() {
-                    "nothing to pay".clone_into(name);
-                }
+                booking.settle_last_refund_if_zero();
                 booking.state = BookingState::Refunded;
             }
         }

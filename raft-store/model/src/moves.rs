@@ -28,7 +28,7 @@ impl Booking {
         matches!(self.state, BookingState::Confirmed | BookingState::Refunded)
     }
 
-    fn next_refund(&self) -> u32 {
+    pub(super) fn next_refund(&self) -> u32 {
         u32::try_from(self.refunds.len()).unwrap_or(u32::MAX)
     }
 
@@ -257,6 +257,9 @@ impl Model {
             SellerAction::TakeChargeback(shift) => {
                 booking.take_chargeback(shift);
                 Ok(())
+            }
+            SellerAction::RecordRefund { key, places, amount } => {
+                return self.record_lost_refund((event_no, number), *key, places, *amount);
             }
             SellerAction::MoveOut(plan) => booking.move_out(plan),
             SellerAction::AbandonMove(plan) => booking.abandon_move(plan),

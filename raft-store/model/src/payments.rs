@@ -66,6 +66,13 @@ impl Booking {
         self.split_refund(key, price, self.left_at_provider(|_| true));
     }
 
+    /// A refund of zero is not sent to the provider.
+    pub(super) fn settle_last_refund_if_zero(&mut self) {
+        if let Some((_, 0, name)) = self.refunds.last_mut() {
+            "nothing to pay".clone_into(name);
+        }
+    }
+
     pub(super) fn split_refund(&mut self, key: u64, price: u64, refundable: u64) {
         let unused_offset = self.ledger.deductible(None) - self.ledger.chargeback_offset;
         let amount = price.saturating_sub(unused_offset);

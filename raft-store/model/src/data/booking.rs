@@ -66,7 +66,7 @@ pub struct Booking {
 pub type BookingSnapshot = (usize, u32, Booking);
 
 /// A seat, or one place in a general admission area.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Place {
     Seat(u32),
     Area(u16),
@@ -89,6 +89,7 @@ pub enum Removal {
     Release { places: Vec<u32> },
     Refund { places: Vec<u32>, reason: &'static str, block: bool },
     Amount(u64),
+    LostRefund { places: Vec<u32>, amount: u64 },
 }
 
 /// The exchanges of a booking.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Booking, Cart, Response, Terms, WaitingRoom, Waitlist};
+use super::{Booking, Cart, ImportedOrder, Response, Terms, WaitingRoom, Waitlist};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EventState {
@@ -36,6 +36,8 @@ pub struct Event {
     /// Number of blocked places, by area and reason.
     pub blocked_places: BTreeMap<(u16, String), u32>,
     pub bookings: Vec<Booking>,
+    /// Every order that was imported, whatever became of its booking.
+    pub imports: Vec<ImportedOrder>,
     /// Reason for a pause, end of the sale (0: never), and whether that end has yet to be announced.
     pub pause_reason: String,
     pub ends_ms: u64,

@@ -3,6 +3,7 @@
 mod booking;
 mod directory;
 mod event;
+mod imports;
 mod moves;
 mod purchases;
 mod terms;
@@ -13,6 +14,7 @@ use rowlock_proto::error_code::ErrorCode;
 pub use self::booking::*;
 pub use self::directory::*;
 pub use self::event::*;
+pub use self::imports::*;
 pub use self::moves::*;
 pub use self::purchases::*;
 pub use self::terms::*;
@@ -37,6 +39,8 @@ pub enum Response {
     /// Number of background steps that were taken, and whether more are due.
     Processed(u32, bool),
     Scans(Vec<ScanOutcome>),
+    /// For each order, whether it was imported before, or its refusal.
+    Imported(Vec<Result<bool, Box<Self>>>),
     Consumer(Consumer),
     WaitlistEntry(EntryView),
     LoginAlive(bool),
@@ -71,6 +75,7 @@ pub enum Request {
     Reprice { event_no: usize, prices: Vec<u64> },
     UpdateEvent { event_no: usize, to: EventUpdate },
     Hold { event_no: usize, user: u64, key: u64, cart: Cart },
+    Import { event_no: usize, user: u64, orders: Vec<ImportedOrder> },
     Block { event_no: usize, seats: Vec<u32> },
     Unblock { event_no: usize, seats: Vec<u32> },
     ChangePlan { event_no: usize, from: Box<SeatingPlan>, to: Box<SeatingPlan>, removed: Vec<u32> },

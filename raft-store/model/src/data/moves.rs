@@ -69,6 +69,12 @@ pub enum SellerAction {
         name: String,
         is_failed: bool,
     },
+    /// Records a refund of places for which the provider has paid `amount`.
+    RecordRefund {
+        key: u64,
+        places: Vec<u32>,
+        amount: u64,
+    },
     MoveOut(MovePlan),
     AbandonMove(MovePlan),
     RefundMove(MovePlan),

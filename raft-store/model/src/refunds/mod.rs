@@ -1,5 +1,6 @@
 //! Refunds by the organiser, and returns by customers under the refund policy of their booking.
 
+mod lost;
 mod reports;
 
 use rowlock_proto::error_code::ErrorCode;

@@ -13,7 +13,7 @@ fn every_command_is_sent_or_listed_with_a_reason() {
         include_str!("../../commands.txt").lines().skip(1).take_while(|line| !line.is_empty());
     let mut unsent: BTreeSet<&str> = list.flat_map(str::split_whitespace).collect();
     let expected = unsent.clone();
-    let more: [fn() -> Histories; 10] = [
+    let more: &[fn() -> Histories] = &[
         moves::move_history,
         purchases::purchase_history,
         payments::refund_reports::report_history,
@@ -24,9 +24,11 @@ fn every_command_is_sent_or_listed_with_a_reason() {
         email_queue::email_history,
         idempotency::journal_history,
         plan_changes::plan_history,
+        payments::imports::import_history,
+        payments::lost_refunds::lost_refund_history,
     ];
     let kinds: Vec<Histories> =
-        OF_EVENTS.iter().chain(&OTHERS).chain(&more).map(|kind| kind()).collect();
+        OF_EVENTS.iter().chain(&OTHERS).chain(more).map(|kind| kind()).collect();
     let mut random = runner(1, 0xc07e);
     for _ in 0..ROUNDS_MAX {
         for kind in &kinds {

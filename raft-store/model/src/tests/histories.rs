@@ -35,6 +35,22 @@ pub(super) fn compare_histories(seed: u64, commands_min: u64, history: impl Fn()
     }
 }
 
+/// Checks that these histories have each of the commands accepted, and each refused.
+pub(super) fn check_accepted_and_refused(histories: &Histories, commands: &[&'static str]) {
+    let mut missing: BTreeSet<(&'static str, bool)> =
+        commands.iter().flat_map(|&name| [(name, true), (name, false)]).collect();
+
+    let mut random = runner(1, 0xacce);
+    for _ in 0..CASES {
+        let outcomes = play(histories.new_tree(&mut random).unwrap().current(), None).outcomes;
+        missing.retain(|outcome| !outcomes.contains(outcome));
+        if missing.is_empty() {
+            return;
+        }
+    }
+    panic!("these commands were never accepted (true) or never refused (false): {missing:?}");
+}
+
 /// Number of histories for each seed.
 const CASES: u32 = 500;
 /// Minimum number of commands in each of the two long tests. There are two so that they run in parallel.

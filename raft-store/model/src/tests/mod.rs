@@ -69,6 +69,8 @@ struct Harness {
     evicting: Option<EvictingReplica>,
     /// The commands so far, with their stamps.
     log: Vec<(u64, Command)>,
+    /// Names of the commands so far, each with whether it was accepted.
+    outcomes: BTreeSet<(&'static str, bool)>,
 }
 
 thread_local! {
@@ -95,6 +97,7 @@ impl Harness {
             revision: 0,
             evicting,
             log: Vec::new(),
+            outcomes: BTreeSet::new(),
         };
         // The model has the newest rules only. Scripts and recorded logs pin those of earlier versions.
         let version = rowlock_proto::version::ClusterVersion::NEWEST.number();
@@ -164,6 +167,7 @@ impl Harness {
         assert!(changes.iter().all(named), "each change names its command");
         assert_eq!(applied.revision, self.revision);
         assert_eq!(self.state.audit(), Vec::<String>::new());
+        self.outcomes.insert((code.name(), applied.answer.is_ok()));
         self.log.extend(commands.into_iter().map(|command| (stamp_ms, command)));
         applied.answer
     }
@@ -337,6 +341,10 @@ impl Harness {
                 Some(request) => request,
                 None => return,
             },
+            Op::LostRefund(dice) => match payments::lost_refunds::resolve(&self.model, dice) {
+                Some(request) => request,
+                None => return,
+            },
             Op::Waitlist { event_no, op } => Request::Waitlist {
                 event_no,
                 request: waitlists::resolve(&self.model, event_no, op),
@@ -430,6 +438,9 @@ impl Harness {
                 // At the desk, the cluster sends the command on behalf of the seller.
                 let principal = if cart.desk { SYSTEM } else { user(by) };
                 (principal, key, hold_command(event_id(event_no), user(by), cart))
+            }
+            Request::Import { event_no, user: by, orders } => {
+                (user(by), 0, payments::imports::command(event_no, orders))
             }
             Request::ChangePlan { event_no, from, to, removed } => {
                 (SYSTEM, 0, plan_changes::command(event_no, &from, &to, removed))

@@ -4,7 +4,9 @@ use rowlock_core::payments::shares::{Share, Shares};
 use rowlock_proto::ids::BookingLocator;
 use rowlock_types::access::Correction;
 use rowlock_types::ledger::LedgerView;
-use rowlock_types::money::{ChargebackShift as RealShift, DeskPayment, DirectSale, RefundReport};
+use rowlock_types::money::{
+    ChargebackShift as RealShift, DeskPayment, DirectSale, LostRefund, RefundReport,
+};
 use rowlock_types::{Buyer, MoneyCommand, legacy, moves as real};
 
 use super::histories::Histories;
@@ -213,6 +215,10 @@ pub(super) fn command(
         SellerAction::ReportRefund { refund, name, is_failed } => {
             let report = Box::new(RefundReport::new(refund, &name, is_failed));
             MoneyCommand::ReportRefund { booking, report }
+        }
+        SellerAction::RecordRefund { key, places, amount } => {
+            let refund = Box::new(LostRefund { places, amount, reason: "restored".to_owned() });
+            return (key, CommandKind::Money(MoneyCommand::RecordRefund { booking, refund }));
         }
         SellerAction::MoveOut(it) => MoneyCommand::MoveOut { booking, plan: real_plan(it) },
         SellerAction::AbandonMove(it) => MoneyCommand::AbandonMove { booking, plan: real_plan(it) },

@@ -1,5 +1,6 @@
 //! Converts bookings and responses of the inventory and the model to one form, so that they can be compared.
 
+use rowlock_types::imports::{IMPORTED as REAL_IMPORTED, ImportOutcome};
 use rowlock_types::terms::TaxLine as RealTaxLine;
 use rowlock_types::{ChangeKind, QueueChange, TermsChange, WaitlistChange};
 
@@ -114,12 +115,24 @@ pub(super) fn normalise_response(response: Response) -> Response {
         Response::Done
         | Response::Consumer(_)
         | Response::Scans(_)
+        | Response::Imported(_)
         | Response::WaitlistEntry(_)
         | Response::LoginAlive(_)
         | Response::Processed(..)
         | Response::Refused(..)
         | Response::QueuePosition(_)
         | Response::Admitted(_) => response,
+    }
+}
+
+fn from_user(user: UserId) -> u64 {
+    if user == REAL_IMPORTED { IMPORTED } else { u64::try_from(user.0).unwrap() }
+}
+
+fn from_import(outcome: ImportOutcome) -> Result<bool, Box<Response>> {
+    match outcome.refusal {
+        Some(refusal) => Err(Box::new(from_answer(Err(refusal)))),
+        None => Ok(outcome.repeat),
     }
 }
 
@@ -156,12 +169,12 @@ pub(super) fn from_view(view: BookingView) -> BookingSnapshot {
     let displayed = (view.discount, view.fees, view.promotion);
     let from_ticket = |(place, ticket): (u32, RealTicket)| {
         let scan = ticket.redeemed.map(|it| (it.door, it.at_ms, 0));
-        let holder = ticket.holder.map(|holder| u64::try_from(holder.0).unwrap());
+        let holder = ticket.holder.map(from_user);
         (place, (holder, ticket.version, scan))
     };
     let event_no = usize::try_from(view.event.0 - event_id(0).0).unwrap();
     let mut booking = Booking {
-        user: u64::try_from(view.user.0).unwrap(),
+        user: from_user(view.user),
         key: 0,
         state,
         seats: view.seats,
@@ -225,7 +238,9 @@ pub(super) fn from_answer(answer: Answer) -> Response {
         Ok(Reply::Scans(outcomes)) => doors::from_outcomes(outcomes),
         Ok(Reply::Session { alive }) => Response::LoginAlive(alive),
         Ok(Reply::Waiter(view)) => Response::WaitlistEntry(waitlists::entry_view(*view)),
-        Ok(Reply::Imported(_)) => panic!("no operation of the model imports orders"),
+        Ok(Reply::Imported(outcomes)) => {
+            Response::Imported(outcomes.into_iter().map(from_import).collect())
+        }
         Ok(Reply::Expired { retired, more }) => Response::Processed(retired, more),
         Err(refusal) => Response::Refused(refusal.code, refusal.seats, refusal.limit),
     }

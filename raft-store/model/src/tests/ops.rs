@@ -19,6 +19,7 @@ pub(super) enum Op {
     Seller(moves::Dice),
     Purchase(moves::Dice),
     RefundReport(moves::Dice),
+    LostRefund(moves::Dice),
     Consumer(ConsumerOp),
     Email(EmailRequest),
     Waitlist { event_no: usize, op: WaitlistOp },
@@ -93,6 +94,8 @@ pub(super) enum Actor {
 impl Actor {
     pub(super) fn user(self, booking: Option<&Booking>) -> u64 {
         match self {
+            // An imported booking belongs to its seller.
+            Self::Owner if booking.is_some_and(|booking| booking.user == IMPORTED) => 0,
             Self::Owner => booking.map_or(1, |booking| booking.user),
             Self::Stranger => 77,
             Self::Cluster => 0,

@@ -224,11 +224,7 @@ pub(super) fn resolve(model: &Model, event_no: usize, op: TermsOp) -> TermsReque
             let back = usize::from(pick % 4);
             let number = u32::try_from((bookings.len() + 1).saturating_sub(back)).unwrap();
             let booking = (number as usize).checked_sub(1).and_then(|at| bookings.get(at));
-            TermsRequest::ApplyPromotion {
-                number,
-                user: booking.map_or(1, |booking| booking.user),
-                code,
-            }
+            TermsRequest::ApplyPromotion { number, user: Actor::Owner.user(booking), code }
         }
     }
 }

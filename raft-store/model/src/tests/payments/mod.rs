@@ -1,5 +1,7 @@
 //! Requests about payments, sent to both the inventory and the model.
 
+pub(super) mod imports;
+pub(super) mod lost_refunds;
 pub(super) mod refund_reports;
 
 use rowlock_core::Revenue;
@@ -232,6 +234,12 @@ pub(super) fn compare(state: &State, event_no: usize, event: &Event) {
     let id = event_id(event_no);
     let found = state.revenue(id).unwrap();
     let Revenue { provider, cash, card, invoice, refunded, owed, charged_back, .. } = found;
+
+    // The model lists the money of imported orders as invoices.
+    let imported = event.imports.iter().flat_map(|order| &order.tickets);
+    assert_eq!(found.imported, imported.map(|ticket| u128::from(ticket.price)).sum::<u128>());
+    let invoice = invoice + found.imported;
+
     let sums = [provider, cash, card, invoice, refunded, owed, charged_back];
     let sums = sums.map(|sum| u64::try_from(sum).unwrap());
     let counts = [found.sold, found.complimentary, found.chargebacks];
