@@ -122,6 +122,7 @@ impl Model {
                             BookingState::Paying | BookingState::Capturing
                         ) && booking.attempt == *attempt
                             && booking.pending_move().is_none()
+                            && booking.order_takes_intent(intent)
                             && (booking.intent.is_empty() || booking.intent == *intent) =>
                     {
                         booking.intent.clone_from(intent);

@@ -25,6 +25,7 @@ mod idempotency;
 mod imports;
 mod lifecycle;
 mod moves;
+mod orders;
 pub mod organisations;
 mod payments;
 mod purchases;

@@ -7,14 +7,14 @@ use crate::data::{
     SellerAction, Tender, refuse,
 };
 
-/// The key of all commands of moves. They recognise a repeat by its plan.
+/// The key of the commands of moves and orders that recognise a repeat by its contents.
 pub(super) const MOVE_KEY: u64 = 1_000;
-/// The reference of a move's sale and payout.
+/// The reference of a move's sale and payout, and of an order's sale.
 pub(super) const TILL: &str = "till";
 
-type Outcome = Result<(), Box<Response>>;
+pub(super) type Outcome = Result<(), Box<Response>>;
 
-fn require(condition: bool, code: ErrorCode, limit: u64) -> Outcome {
+pub(super) fn require(condition: bool, code: ErrorCode, limit: u64) -> Outcome {
     if condition { Ok(()) } else { Err(Box::new(Response::Refused(code, Vec::new(), limit))) }
 }
 
@@ -50,16 +50,21 @@ impl Booking {
         self.total() - if is_all { 0 } else { self.total_without(places) }
     }
 
-    fn begin_move(&mut self, plan: &MovePlan, reduction: u64, closed: Option<Response>) -> Outcome {
-        if self.ledger.move_in.as_ref().is_some_and(|it| it.plan.old == plan.old) {
-            return Ok(());
-        }
+    /// Refuses unless the booking is a live hold, with no payment in progress.
+    pub(super) fn check_unsold(&self) -> Outcome {
         let code = match self.state {
             BookingState::Paying | BookingState::Capturing => ErrorCode::PaymentInProgress,
             BookingState::Expired => ErrorCode::BookingExpired,
             _ => ErrorCode::BookingStateConflict,
         };
-        require(self.state == BookingState::Held, code, 0)?;
+        require(self.state == BookingState::Held, code, 0)
+    }
+
+    fn begin_move(&mut self, plan: &MovePlan, reduction: u64, closed: Option<Response>) -> Outcome {
+        if self.ledger.move_in.as_ref().is_some_and(|it| it.plan.old == plan.old) {
+            return Ok(());
+        }
+        self.check_unsold()?;
         require(self.cart.desk, ErrorCode::NotAllowed, 0)?;
         require(plan.attempt == self.attempt + 1, ErrorCode::PaymentFenced, 0)?;
         closed.map_or(Ok(()), |it| Err(Box::new(it)))?;
@@ -240,6 +245,7 @@ impl Model {
             SellerAction::ReportRefund { refund, name, is_failed } => {
                 return self.report_refund((event_no, number), user, (*refund, name, *is_failed));
             }
+            SellerAction::Order(step) => self.apply_order((event_no, number), user, step),
             _ if user != 0 => return refuse(ErrorCode::NotAllowed),
             SellerAction::BeginMove(plan) => booking.begin_move(plan, 0, closed),
             SellerAction::BeginReducedMove(plan, reduction) => {

@@ -3,8 +3,9 @@
 use rowlock_proto::error_code::ErrorCode;
 
 use crate::data::{
-    Booking, BookingState, Event, EventState, Funds, Ledger, Model, PAYMENT_EXTRA_MS,
-    PaymentRequest, Place, Refund, Response, Tender, refuse,
+    Booking, BookingState, EARLIER_ATTEMPTS_MAX, Event, EventState, Funds, Ledger, Model,
+    NO_INTENT, OrderPayment, PAYMENT_EXTRA_MS, PaymentRequest, Place, Refund, Response, Tender,
+    refuse,
 };
 
 impl Ledger {
@@ -36,6 +37,14 @@ impl Booking {
         self.intent.clear();
         self.ledger.requested = self.total();
         self.decline_reason.clear();
+    }
+
+    /// Returns the payment attempt that a request began, if its key is still remembered.
+    fn attempt_begun_by(&self, key: u64) -> Option<u32> {
+        let attempts = (1_u32..).zip(&self.past_requests.payment_keys);
+        let mut remembered =
+            attempts.filter(|(attempt, _)| attempt + EARLIER_ATTEMPTS_MAX >= self.attempt);
+        remembered.find(|(_, its_key)| **its_key == key).map(|(attempt, _)| attempt)
     }
 
     pub fn is_complimentary(&self) -> bool {
@@ -166,9 +175,12 @@ impl Model {
         let Some(booking) = self.find_booking(event_no, number, user) else {
             return refuse(ErrorCode::BookingNotFound);
         };
+        if booking.open_order().is_some() {
+            return refuse(ErrorCode::PaymentInProgress);
+        }
+
         let total = booking.total();
-        let before = (1_u32..).zip(&booking.past_requests.payment_keys).find(|(_, of)| **of == key);
-        let before = before.map(|(attempt, _)| attempt);
+        let before = booking.attempt_begun_by(key);
         let begun = match booking.state {
             BookingState::Confirmed => None,
             BookingState::Held if before.is_some() => before,
@@ -219,6 +231,9 @@ impl Model {
         {
             return refuse(ErrorCode::PaymentFenced);
         }
+        if booking.open_order().is_some() && intent == NO_INTENT {
+            return refuse(ErrorCode::PaymentFenced);
+        }
         let event = self.events.get(event_no).expect("its booking was found");
         let places = booking.places();
         let count_of = |of: Place| {
@@ -247,6 +262,9 @@ impl Model {
         }
         if changed && state == BookingState::Confirmed {
             booking.confirmed_ms = now;
+            if let Some(order) = &mut booking.ledger.order {
+                order.payment = Some(OrderPayment::Intent(intent.to_owned()));
+            }
             let (buyer, desk) = (booking.user, booking.cart.desk);
             self.events[event_no].end_pass_after_purchase(buyer, desk);
         }
@@ -273,10 +291,15 @@ impl Model {
             return refuse(ErrorCode::BookingNotFound);
         };
         let paid = matches!(booking.state, BookingState::Confirmed | BookingState::Refunded);
-        if attempt == 0 || booking.attempt != attempt || paid || booking.pending_move().is_some() {
+        let follows_another = booking.pending_move().is_some() || booking.is_waiting_part();
+        if attempt == 0 || booking.attempt != attempt || paid || follows_another {
             return refuse(ErrorCode::PaymentFenced);
         }
         if matches!(booking.state, BookingState::Paying | BookingState::Capturing) {
+            // The failure of an order is final, so a late charge must not find its intent.
+            if booking.ledger.order.take().is_some() {
+                booking.intent.clear();
+            }
             reason.clone_into(&mut booking.decline_reason);
             booking.state = if booking.expires_ms + 2 * bound <= now {
                 BookingState::Expired

@@ -107,7 +107,7 @@ impl Booking {
 }
 
 impl Model {
-    fn known_booking(&mut self, (event_no, number): BookingNo) -> &mut Booking {
+    pub(super) fn known_booking(&mut self, (event_no, number): BookingNo) -> &mut Booking {
         self.find_booking(event_no, number, 0).expect("was found before")
     }
 

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Amount, BookingNo, BookingTerms, ChargebackShift, Move, Party, Purchase, TaxLine};
+use super::{
+    Amount, BookingNo, BookingTerms, ChargebackShift, Move, Order, Party, Purchase, TaxLine,
+};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BookingState {
@@ -174,6 +176,8 @@ pub struct Ledger {
     pub charged_for: Option<BookingNo>,
     /// The clerk who held the booking, if it was given to a customer since.
     pub held_by: Option<u64>,
+    /// The order in which the booking is being paid, or was paid.
+    pub order: Option<Order>,
 }
 
 #[derive(Clone, Debug)]

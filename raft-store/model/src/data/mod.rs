@@ -5,6 +5,7 @@ mod directory;
 mod event;
 mod imports;
 mod moves;
+mod orders;
 mod purchases;
 mod terms;
 mod waiting;
@@ -16,6 +17,7 @@ pub use self::directory::*;
 pub use self::event::*;
 pub use self::imports::*;
 pub use self::moves::*;
+pub use self::orders::*;
 pub use self::purchases::*;
 pub use self::terms::*;
 pub use self::waiting::*;
@@ -24,6 +26,10 @@ pub use self::waiting::*;
 pub const REFUSAL_TTL_MS: u64 = 600_000;
 pub const REFUSALS_PER_USER_MAX: usize = 32;
 pub const PAYMENT_EXTRA_MS: u64 = 300_000;
+/// Number of payment attempts before the latest whose keys are remembered.
+pub const EARLIER_ATTEMPTS_MAX: u32 = 8;
+/// Attached in place of an intent, so that the attempt can't get one.
+pub const NO_INTENT: &str = "none";
 pub const SEATS_PER_HOLD_MAX: usize = 100;
 
 #[derive(Clone, Debug, PartialEq, Eq)]

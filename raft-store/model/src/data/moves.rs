@@ -1,6 +1,6 @@
 //! Moves of places to another booking, and changes of a booking's owner and buyer.
 
-use super::{PurchaseStep, Tender};
+use super::{OrderStep, PurchaseStep, Tender};
 
 /// An event's number, and a booking's number in it.
 pub type BookingNo = (usize, u32);
@@ -89,4 +89,6 @@ pub enum SellerAction {
         recalls: bool,
     },
     Purchase(PurchaseStep),
+    /// The booking's user may send some of these too.
+    Order(OrderStep),
 }

@@ -24,6 +24,7 @@ fn every_command_is_sent_or_listed_with_a_reason() {
         email_queue::email_history,
         idempotency::journal_history,
         plan_changes::plan_history,
+        orders::order_history,
         payments::imports::import_history,
         payments::lost_refunds::lost_refund_history,
     ];

@@ -18,6 +18,7 @@ mod injected_bugs;
 mod moves;
 mod normalise;
 mod ops;
+mod orders;
 mod organisations;
 mod payments;
 mod plan_changes;
@@ -342,6 +343,10 @@ impl Harness {
                 None => return,
             },
             Op::LostRefund(dice) => match payments::lost_refunds::resolve(&self.model, dice) {
+                Some(request) => request,
+                None => return,
+            },
+            Op::Order(dice) => match orders::resolve(&self.model, dice) {
                 Some(request) => request,
                 None => return,
             },

@@ -51,7 +51,7 @@ pub(super) fn bookings(model: &Model) -> impl Iterator<Item = (BookingNo, &Booki
     })
 }
 
-fn booking_at(model: &Model, (event_no, number): BookingNo) -> &Booking {
+pub(super) fn booking_at(model: &Model, (event_no, number): BookingNo) -> &Booking {
     &model.events[event_no].bookings[number as usize - 1]
 }
 
@@ -233,6 +233,7 @@ pub(super) fn command(
             let buyer = Box::new(real_buyer(address));
             return (0, CommandKind::CorrectBuyer { booking, buyer, correction });
         }
+        SellerAction::Order(step) => return orders::command(harness, booking, step),
         SellerAction::Purchase(step) => return (0, purchases::command(booking, step)),
     };
     (MOVE_KEY, CommandKind::Money(command))
@@ -281,6 +282,7 @@ pub(super) fn add_from_view(booking: &mut Booking, id: BookingId, view: LedgerVi
     }
     ledger.payouts = view.payouts.iter().map(|it| it.refund).collect();
     ledger.charged_for = view.charged_for.map(|it| booking_no(it.locator()));
+    ledger.order = view.combined.map(orders::from_order);
     ledger.held_by = view.held_by.map(|it| u64::try_from(it.0).unwrap());
     let payments = ledger.desk.iter_mut().map(|it| &mut it.2);
     for text in payments.chain(booking.refunds.iter_mut().map(|it| &mut it.2)) {
@@ -294,10 +296,17 @@ pub(super) fn add_from_view(booking: &mut Booking, id: BookingId, view: LedgerVi
 pub(super) fn compare_shares(model: &Model, state: &State) {
     let mut shares = Shares::default();
     (0..model.events.len()).for_each(|it| shares.add(state.whole_event(event_id(it)).unwrap()));
+
+    let is_of_order =
+        |share: &Share| booking_at(model, booking_no(share.to.locator())).ledger.order.is_some();
+    let (of_orders, of_moves): (Vec<Share>, Vec<Share>) =
+        shares.received.iter().copied().partition(is_of_order);
+    orders::compare_shares(model, &of_orders);
+
     let incoming = bookings(model).filter_map(|it| it.1.ledger.move_in.as_ref());
     let incoming = Vec::from_iter(incoming.filter(|it| it.plan.carried > 0));
-    assert_eq!(shares.received.len(), incoming.len());
-    for (share, known) in shares.received.iter().zip(incoming) {
+    assert_eq!(of_moves.len(), incoming.len());
+    for (share, known) in of_moves.iter().zip(incoming) {
         assert_eq!(
             (share.total, share.is_pending),
             (known.plan.carried, known.state == MoveState::Pending)
@@ -309,13 +318,14 @@ pub(super) fn compare_shares(model: &Model, state: &State) {
     compare_members(model, &shares);
 }
 
-/// Checks that each sold booking that a move has linked to another is listed, with its epoch and its pending change.
+/// Checks that each sold booking that is linked to another is listed, with its epoch and its pending change.
 fn compare_members(model: &Model, shares: &Shares) {
     let mut expected = Vec::new();
     for (number, booking) in bookings(model) {
         let Booking { ledger, purchase, .. } = booking;
         let has_moved_out = ledger.moves_out.iter().any(|known| known.state == MoveState::Done);
-        if booking.was_sold() && (ledger.move_in.is_some() || has_moved_out) {
+        let is_in_order = ledger.order.as_ref().is_some_and(|order| !order.parts().is_empty());
+        if booking.was_sold() && (ledger.move_in.is_some() || has_moved_out || is_in_order) {
             expected.push((number, purchase.epoch, purchase.pending.is_some()));
         }
     }

@@ -20,6 +20,7 @@ pub(super) enum Op {
     Purchase(moves::Dice),
     RefundReport(moves::Dice),
     LostRefund(moves::Dice),
+    Order(moves::Dice),
     Consumer(ConsumerOp),
     Email(EmailRequest),
     Waitlist { event_no: usize, op: WaitlistOp },
@@ -378,6 +379,25 @@ pub(super) fn with_inserted(
         .prop_map(|(mut history, inserted)| {
             for (at, op) in inserted {
                 history.insert(at.index(history.len() + 1), (0, op));
+            }
+            history
+        })
+        .boxed()
+}
+
+/// Adds up to `count_max` of `op` after each step of a history, and cuts off a long history.
+pub(super) fn with_interleaved(
+    histories: impl Strategy<Value = Vec<(i64, Op)>> + 'static,
+    op: impl Strategy<Value = Op> + 'static,
+    count_max: usize,
+) -> BoxedStrategy<Vec<(i64, Op)>> {
+    let added = prop::collection::vec(prop::collection::vec(op, 0..=count_max), 80);
+    (histories, added)
+        .prop_map(|(steps, added)| {
+            let mut history = Vec::new();
+            for (step, ops) in steps.into_iter().zip(added) {
+                history.push(step);
+                history.extend(ops.into_iter().map(|op| (0, op)));
             }
             history
         })
