@@ -131,6 +131,9 @@ impl Model {
             None => {}
         }
         match booking.state {
+            BookingState::Held if booking.is_season() => {
+                return refuse(ErrorCode::SeasonIndivisible);
+            }
             BookingState::Held => {}
             BookingState::Expired => return refuse(ErrorCode::BookingExpired),
             BookingState::Paying

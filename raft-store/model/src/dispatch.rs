@@ -29,7 +29,9 @@ impl Model {
 
     pub fn apply(&mut self, stamp_ms: u64, request: &Request) -> Response {
         self.tick(stamp_ms);
+        let subscribed = self.subscribed_seats();
         let response = self.dispatch(request);
+        self.deallocate_given_up(&subscribed);
         self.unarchive_events_with_refunds_owed();
         self.serve_waitlists();
         response
@@ -63,6 +65,9 @@ impl Model {
             Request::Reprice { event_no, prices } => self.reprice(*event_no, prices),
             Request::UpdateEvent { event_no, to } => self.update_event(*event_no, to),
             Request::Hold { event_no, user, key, cart } => self.hold(*event_no, *user, *key, cart),
+            Request::HoldForSeason { event_no, sender, hold } => {
+                self.hold_for_season(*event_no, *sender, hold)
+            }
             Request::Import { event_no, user, orders } => self.import(*event_no, *user, orders),
             Request::Block { event_no, seats } => self.block(*event_no, seats),
             Request::Unblock { event_no, seats } => self.unblock(*event_no, seats),

@@ -13,6 +13,15 @@ const EXCHANGES_PER_BOOKING_MAX: usize = 32;
 /// Maximum number of places of one booking, including those that were removed.
 const PLACES_PER_BOOKING_MAX: usize = 256;
 
+/// A reason why a new place gets the price of an old one of its ticket type.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pairing {
+    SamePlace,
+    /// The old place was priced by the new one's category.
+    PricedAlike,
+    SameCategory,
+}
+
 impl Exchanges {
     pub fn any(&self) -> bool {
         !self.added.is_empty()
@@ -105,13 +114,17 @@ impl Event {
     ) -> Option<Response> {
         let default = self.terms.types_on_sale.first().cloned().unwrap_or_default();
         let (mut left, mut is_paired) = (removed.to_vec(), vec![false; new.len()]);
-        for any_place in [false, true] {
+        for pairing in [Pairing::SamePlace, Pairing::PricedAlike, Pairing::SameCategory] {
             for (new, is_paired) in new.iter_mut().zip(&mut is_paired).filter(|it| !*it.1) {
                 let fits = |&number: &u32| {
                     let place = old.all_places()[number as usize].0;
                     let name = &old.terms.ticket_types[number as usize];
-                    (any_place || place == new.0)
-                        && self.category_of(place) == self.category_of(new.0)
+                    let paid_as = match pairing {
+                        Pairing::SamePlace | Pairing::SameCategory => place,
+                        Pairing::PricedAlike => old.substituted_seat(number).unwrap_or(place),
+                    };
+                    (pairing != Pairing::SamePlace || place == new.0)
+                        && self.category_of(paid_as) == self.category_of(new.0)
                         && new.2 == *if name.is_empty() { &default } else { name }
                 };
                 if let Some(at) = left.iter().position(fits) {
@@ -136,7 +149,9 @@ impl Event {
         (by_organiser, grows): (bool, bool),
     ) -> Result<Vec<(Place, u64, String)>, Box<Response>> {
         let paid = old.state == BookingState::Confirmed;
-        let channel = old.terms.channel.as_str();
+        // Only staff may give one date a seat that is kept for a whole season.
+        let channel =
+            if old.is_season() && !by_organiser { "" } else { old.terms.channel.as_str() };
         // A booking from a closed channel follows the rules of the general sale.
         let is_over = |known: &Channel| known.released || known.has_closed(now);
         let released =
@@ -206,12 +221,14 @@ impl Event {
 }
 
 impl Model {
+    /// A date of a season ticket may get seats of the `shared` channels.
     pub(super) fn exchange(
         &mut self,
         (event_no, number): (usize, u32),
         user: u64,
         key: u64,
         exchange: &Exchange,
+        shared: &[String],
     ) -> Response {
         let now = self.clock_ms;
         let Some(booking) =
@@ -234,6 +251,9 @@ impl Model {
             return response;
         }
         match booking.state {
+            BookingState::Held if booking.is_season() => {
+                return refuse(ErrorCode::SeasonIndivisible);
+            }
             BookingState::Held | BookingState::Confirmed => {}
             BookingState::Expired => return refuse(ErrorCode::BookingExpired),
             BookingState::Paying | BookingState::Capturing => {
@@ -269,6 +289,10 @@ impl Model {
         let at = number as usize - 1;
         let mut event = self.events[event_no].clone();
         event.bookings[at].removed.extend(&removed);
+        if booking.is_season() {
+            let seats = event.shared_seats(&exchange.cart.seats, shared);
+            event.lend(&seats, &booking.terms.channel);
+        }
         let grows = exchange.quantity() > removed.len();
         let mut typed =
             match event.places_to_add(now, &event.bookings[at], exchange, (user == 0, grows)) {

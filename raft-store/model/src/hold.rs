@@ -33,6 +33,7 @@ impl Cart {
             ticket_types,
             access_code: String::new(),
             desk: false,
+            season: None,
         }
     }
 
@@ -91,15 +92,8 @@ impl Model {
             }
             return Response::Booking((event_no, number, booking));
         }
-        let refused = event.refusals.iter().rev().find(|(its_user, its_key, _, at, _)| {
-            *its_user == user && *its_key == key && at + REFUSAL_TTL_MS >= now
-        });
-        if let Some((_, _, earlier, _, response)) = refused {
-            return if earlier == cart {
-                response.clone()
-            } else {
-                refuse(ErrorCode::IdempotencyKeyReused)
-            };
+        if let Some(response) = event.cached_refusal(now, (user, key), cart) {
+            return response;
         }
         // Refusals of malformed requests are not cached.
         let (seats, quantity) = (&cart.seats, cart.quantity());
@@ -133,12 +127,7 @@ impl Model {
         let (seats, ticket_types): (Vec<u32>, Vec<String>) = match found {
             Ok(found) => found,
             Err(response) => {
-                event.refusals.retain(|(_, _, _, at, _)| at + REFUSAL_TTL_MS >= now);
-                let count =
-                    event.refusals.iter().filter(|(its_user, ..)| *its_user == user).count();
-                if count < REFUSALS_PER_USER_MAX {
-                    event.refusals.push((user, key, cart.clone(), now, (*response).clone()));
-                }
+                event.cache_refusal(now, (user, key), cart, &response);
                 return *response;
             }
         };
@@ -157,6 +146,38 @@ impl Model {
 }
 
 impl Event {
+    /// Returns the response to a request whose key was refused before.
+    pub(super) fn cached_refusal(
+        &self,
+        now: u64,
+        (user, key): (u64, u64),
+        cart: &Cart,
+    ) -> Option<Response> {
+        let (_, _, earlier, _, response) =
+            self.refusals.iter().rfind(|(its_user, its_key, _, at, _)| {
+                *its_user == user && *its_key == key && at + REFUSAL_TTL_MS >= now
+            })?;
+        Some(if earlier == cart {
+            response.clone()
+        } else {
+            refuse(ErrorCode::IdempotencyKeyReused)
+        })
+    }
+
+    pub(super) fn cache_refusal(
+        &mut self,
+        now: u64,
+        (user, key): (u64, u64),
+        cart: &Cart,
+        response: &Response,
+    ) {
+        self.refusals.retain(|(_, _, _, at, _)| at + REFUSAL_TTL_MS >= now);
+        let count = self.refusals.iter().filter(|(its_user, ..)| *its_user == user).count();
+        if count < REFUSALS_PER_USER_MAX {
+            self.refusals.push((user, key, cart.clone(), now, response.clone()));
+        }
+    }
+
     /// Returns a hold under the current terms of the general sale. In `places`, the seats must come first.
     pub(super) fn new_hold(
         &self,
@@ -254,6 +275,20 @@ fn as_granted(booking: &Booking) -> Booking {
     }
 }
 
+/// Refuses a new hold, online or at the `desk`, if the event's state allows none.
+pub(super) fn check_state(event: &Event, desk: bool) -> Option<Response> {
+    match event.visible_state() {
+        EventState::OnSale => None,
+        EventState::Paused if desk && event.grace.is_none() => None,
+        EventState::Ended if desk && event.is_desk_only() => {
+            event.grace.map(|_| refuse(ErrorCode::SalePaused))
+        }
+        EventState::Draft => Some(refuse(ErrorCode::EventStateConflict)),
+        EventState::Cancelled | EventState::Ended => Some(refuse(ErrorCode::SaleClosed)),
+        EventState::Paused => Some(refuse(ErrorCode::SalePaused)),
+    }
+}
+
 fn check_hold(
     event: &Event,
     now: u64,
@@ -261,17 +296,8 @@ fn check_hold(
     cart: &Cart,
     quantity: usize,
 ) -> Option<Response> {
-    match event.visible_state() {
-        EventState::OnSale => {}
-        EventState::Paused if cart.desk && event.grace.is_none() => {}
-        EventState::Ended if cart.desk && event.is_desk_only() => {
-            if event.grace.is_some() {
-                return Some(refuse(ErrorCode::SalePaused));
-            }
-        }
-        EventState::Draft => return Some(refuse(ErrorCode::EventStateConflict)),
-        EventState::Cancelled | EventState::Ended => return Some(refuse(ErrorCode::SaleClosed)),
-        EventState::Paused => return Some(refuse(ErrorCode::SalePaused)),
+    if let Some(response) = check_state(event, cart.desk) {
+        return Some(response);
     }
     let Some(channel) = event.channel_for_code(&cart.access_code) else {
         return Some(refuse(ErrorCode::AccessCodeUnknown));

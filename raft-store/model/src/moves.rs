@@ -4,7 +4,7 @@ use rowlock_proto::error_code::ErrorCode;
 
 use crate::data::{
     Booking, BookingNo, BookingState, Handover, Model, Move, MovePlan, MoveState, Response,
-    SellerAction, Tender, refuse,
+    SeasonStep, SellerAction, Tender, refuse,
 };
 
 /// The key of the commands of moves and orders that recognise a repeat by its contents.
@@ -65,6 +65,7 @@ impl Booking {
             return Ok(());
         }
         self.check_unsold()?;
+        require(!self.is_season(), ErrorCode::SeasonIndivisible, 0)?;
         require(self.cart.desk, ErrorCode::NotAllowed, 0)?;
         require(plan.attempt == self.attempt + 1, ErrorCode::PaymentFenced, 0)?;
         closed.map_or(Ok(()), |it| Err(Box::new(it)))?;
@@ -230,7 +231,12 @@ impl Model {
         user: u64,
         action: &SellerAction,
     ) -> Response {
-        if user != 0 && matches!(action, SellerAction::Purchase(_)) {
+        if user != 0
+            && matches!(
+                action,
+                SellerAction::Purchase(_) | SellerAction::Season(SeasonStep::Exchange { .. })
+            )
+        {
             return refuse(ErrorCode::NotAllowed);
         }
         let now_ms = self.clock_ms;
@@ -291,6 +297,7 @@ impl Model {
             SellerAction::CorrectBuyer { address, recalls } => {
                 return self.correct_buyer((event_no, number), address, *recalls);
             }
+            SellerAction::Season(step) => return self.apply_season((event_no, number), step),
             SellerAction::Purchase(step) => return self.apply_purchase((event_no, number), step),
         };
         outcome.map_or_else(

@@ -170,6 +170,20 @@ impl Model {
         key: u64,
         amount: u64,
     ) -> Response {
+        if self.find_booking(event_no, number, user).is_some_and(|booking| booking.is_season()) {
+            return refuse(ErrorCode::SeasonIndivisible);
+        }
+        self.begin_attempt(event_no, number, user, key, amount)
+    }
+
+    pub(super) fn begin_attempt(
+        &mut self,
+        event_no: usize,
+        number: u32,
+        user: u64,
+        key: u64,
+        amount: u64,
+    ) -> Response {
         let in_grace = self.events.get(event_no).is_some_and(|event| event.grace.is_some());
         let closed = self.closed_for_hold(event_no, number, false);
         let Some(booking) = self.find_booking(event_no, number, user) else {
@@ -327,7 +341,7 @@ impl Model {
                 self.reverse_chargeback(*event_no, *number, *user, (*key, name))
             }
             PaymentRequest::Exchange { event_no, number, user, key, exchange } => {
-                self.exchange((*event_no, *number), *user, *key, exchange)
+                self.exchange((*event_no, *number), *user, *key, exchange, &[])
             }
             PaymentRequest::RefundAmount { event_no, number, user, key, amount } => {
                 self.refund_amount((*event_no, *number), *user, *key, *amount)
@@ -460,6 +474,9 @@ impl Model {
             return refuse(ErrorCode::NotAllowed);
         }
         match booking.state {
+            BookingState::Held if booking.is_season() => {
+                return refuse(ErrorCode::SeasonIndivisible);
+            }
             BookingState::Held if closed.is_some() => return closed.expect("it is some"),
             BookingState::Held if in_grace => return refuse(ErrorCode::SalePaused),
             BookingState::Held => {}

@@ -1,6 +1,6 @@
 //! Changes of purchases, and season cards. Each rule reads one booking only.
 //!
-//! The model sells no season tickets, so a booking gets its first cards from a change or a move.
+//! The model sells season tickets without cards, so a booking gets its first cards from a change or a move.
 
 use rowlock_proto::error_code::ErrorCode;
 
@@ -59,7 +59,13 @@ impl Booking {
     /// if the address stays.
     pub(super) fn set_address(&mut self, address: Option<&str>, renews: bool) -> bool {
         let old = std::mem::replace(&mut self.address, address.map(str::to_owned));
-        self.link_version += u32::from(self.was_sold() && (old != self.address || renews));
+        let is_changed = old != self.address;
+
+        // The link of a renewal's first date is emailed before the sale.
+        let ends_offer = self.ledger.season.as_ref().is_some_and(|date| {
+            date.is_renewal && (renews || (is_changed && old.is_some() && date.lead.is_none()))
+        });
+        self.link_version += u32::from((self.was_sold() && (is_changed || renews)) || ends_offer);
 
         let last_known = old.or(self.deleted_address.take());
         if address.is_none() {

@@ -215,6 +215,7 @@ impl Event {
                 ticket_types: Vec::new(),
                 access_code: String::new(),
                 desk: false,
+                season: None,
             },
             past_requests: PastRequests::default(),
         });

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    Amount, BookingNo, BookingTerms, ChargebackShift, Move, Order, Party, Purchase, TaxLine,
+    Amount, BookingNo, BookingTerms, ChargebackShift, Move, Order, Party, Purchase, SeasonDate,
+    TaxLine,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -127,6 +128,8 @@ pub struct Cart {
     pub access_code: String,
     /// True if a seller holds the places for a customer at the desk.
     pub desk: bool,
+    /// The season and its lead, if the request is for a date of a season ticket.
+    pub season: Option<Box<(String, Option<BookingNo>)>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -178,6 +181,8 @@ pub struct Ledger {
     pub held_by: Option<u64>,
     /// The order in which the booking is being paid, or was paid.
     pub order: Option<Order>,
+    /// Present if the booking is a date of a season ticket.
+    pub season: Option<SeasonDate>,
 }
 
 #[derive(Clone, Debug)]

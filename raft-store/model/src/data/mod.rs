@@ -7,6 +7,7 @@ mod imports;
 mod moves;
 mod orders;
 mod purchases;
+mod seasons;
 mod terms;
 mod waiting;
 
@@ -19,6 +20,7 @@ pub use self::imports::*;
 pub use self::moves::*;
 pub use self::orders::*;
 pub use self::purchases::*;
+pub use self::seasons::*;
 pub use self::terms::*;
 pub use self::waiting::*;
 
@@ -81,6 +83,7 @@ pub enum Request {
     Reprice { event_no: usize, prices: Vec<u64> },
     UpdateEvent { event_no: usize, to: EventUpdate },
     Hold { event_no: usize, user: u64, key: u64, cart: Cart },
+    HoldForSeason { event_no: usize, sender: u64, hold: Box<SeasonHold> },
     Import { event_no: usize, user: u64, orders: Vec<ImportedOrder> },
     Block { event_no: usize, seats: Vec<u32> },
     Unblock { event_no: usize, seats: Vec<u32> },

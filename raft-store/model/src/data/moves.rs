@@ -1,6 +1,6 @@
 //! Moves of places to another booking, and changes of a booking's owner and buyer.
 
-use super::{OrderStep, PurchaseStep, Tender};
+use super::{OrderStep, PurchaseStep, SeasonStep, Tender};
 
 /// An event's number, and a booking's number in it.
 pub type BookingNo = (usize, u32);
@@ -91,4 +91,5 @@ pub enum SellerAction {
     Purchase(PurchaseStep),
     /// The booking's user may send some of these too.
     Order(OrderStep),
+    Season(SeasonStep),
 }

@@ -1,5 +1,8 @@
 //! Orders that pay several bookings together. The lead decides, and its parts follow. Each rule reads one booking only.
 
+mod renewals;
+mod seasons;
+
 use std::collections::BTreeSet;
 
 use rowlock_proto::error_code::ErrorCode;
@@ -147,9 +150,11 @@ impl Model {
 
     /// Begins an ordinary payment attempt for the hold's share. Changes nothing if `key` began an earlier attempt.
     fn enter_order(&mut self, id: BookingNo, key: u64, order: Order) -> Outcome {
-        self.known_booking(id).check_unsold()?;
+        let hold = self.known_booking(id);
+        hold.check_unsold()?;
+        require(hold.stays_whole_in(id, &order), ErrorCode::SeasonIndivisible, 0)?;
 
-        let response = self.begin_payment(id.0, id.1, 0, key, order.own_share());
+        let response = self.begin_attempt(id.0, id.1, 0, key, order.own_share());
         if matches!(response, Response::Refused(..)) {
             return Err(Box::new(response));
         }

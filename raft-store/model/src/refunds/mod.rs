@@ -214,6 +214,7 @@ impl Model {
             ticket_types,
             access_code,
             desk: false,
+            season: None,
         };
         let exchange =
             Exchange { give: places.to_vec(), give_seats: Vec::new(), cart: empty, paid: None };

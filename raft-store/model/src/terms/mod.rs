@@ -22,7 +22,7 @@ impl Channel {
     }
 }
 
-fn count_of(count: usize) -> u32 {
+pub(super) fn count_of(count: usize) -> u32 {
     u32::try_from(count).unwrap_or(u32::MAX)
 }
 
@@ -150,7 +150,7 @@ impl Event {
     }
 
     /// Refuses a hold if its channel is full or its access code is used up.
-    fn check_channel_limits(
+    pub(super) fn check_channel_limits(
         &self,
         channel: &str,
         access_code: &str,
@@ -199,36 +199,50 @@ impl Event {
         quantity: u32,
         old: Option<(&str, u32, bool, bool)>,
     ) -> Option<Response> {
-        let terms = &self.terms;
         let (channel, keeps, paid, grows) = match old {
             Some((channel, keeps, paid, grows)) => (channel.to_owned(), keeps, paid, grows),
             None => (self.channel_for_code(&cart.access_code)?, 0, false, true),
         };
-        let seats = &cart.seats;
-        let allocated: Vec<u32> = seats
-            .iter()
-            .copied()
-            .filter(|&seat| self.is_allocated_to_other(seat, &channel))
-            .collect();
-        if !allocated.is_empty() {
-            return Some(Response::Refused(ErrorCode::SeatKept, allocated, 0));
-        }
         // Only the limit per order applies to desk sales and paid bookings.
         let paid = paid || cart.desk;
         let new = old.is_none() && !cart.desk;
-        self.check_limits(
-            user,
-            quantity,
-            if new { Purpose::NewHold } else { Purpose::Change { keeps, paid, grows } },
-        )
-        .or_else(|| self.check_channel_limits(&channel, &cart.access_code, quantity))
-        .or_else(|| self.check_quotas(seats, &cart.areas, &channel))
-        .or_else(|| {
-            let orphans =
-                if terms.no_orphans { self.orphans(seats, &channel, &[]) } else { Vec::new() };
-            let refused = Response::Refused(ErrorCode::SingleSeatLeft, orphans.clone(), 0);
-            (!orphans.is_empty()).then_some(refused)
-        })
+        let purpose = if new { Purpose::NewHold } else { Purpose::Change { keeps, paid, grows } };
+        self.check_terms_in(&channel, user, cart, quantity, purpose)
+    }
+
+    /// Like [`Self::check_terms`], for a known channel and purpose.
+    pub(super) fn check_terms_in(
+        &self,
+        channel: &str,
+        user: u64,
+        cart: &Cart,
+        quantity: u32,
+        purpose: Purpose,
+    ) -> Option<Response> {
+        let seats = &cart.seats;
+        self.check_allocations(seats, channel)
+            .or_else(|| self.check_limits(user, quantity, purpose))
+            .or_else(|| self.check_channel_limits(channel, &cart.access_code, quantity))
+            .or_else(|| self.check_quotas(seats, &cart.areas, channel))
+            .or_else(|| {
+                let orphans = if self.terms.no_orphans {
+                    self.orphans(seats, channel, &[])
+                } else {
+                    Vec::new()
+                };
+                let refused = Response::Refused(ErrorCode::SingleSeatLeft, orphans.clone(), 0);
+                (!orphans.is_empty()).then_some(refused)
+            })
+    }
+
+    /// Refuses seats that are allocated to another channel.
+    pub(super) fn check_allocations(&self, seats: &[u32], channel: &str) -> Option<Response> {
+        let allocated: Vec<u32> = seats
+            .iter()
+            .copied()
+            .filter(|&seat| self.is_allocated_to_other(seat, channel))
+            .collect();
+        (!allocated.is_empty()).then_some(Response::Refused(ErrorCode::SeatKept, allocated, 0))
     }
 
     /// Refuses `quantity` more places if they exceed the limit per order, on held places, or on lapsed holds.
@@ -428,6 +442,9 @@ impl Model {
             return refuse(ErrorCode::BookingNotFound);
         };
         match booking.state {
+            BookingState::Held if booking.is_season() => {
+                return refuse(ErrorCode::SeasonIndivisible);
+            }
             BookingState::Held => {}
             BookingState::Expired => return refuse(ErrorCode::BookingExpired),
             _ => return refuse(ErrorCode::BookingStateConflict),

@@ -25,6 +25,7 @@ fn every_command_is_sent_or_listed_with_a_reason() {
         idempotency::journal_history,
         plan_changes::plan_history,
         orders::order_history,
+        orders::seasons::season_history,
         payments::imports::import_history,
         payments::lost_refunds::lost_refund_history,
     ];

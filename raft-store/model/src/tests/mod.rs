@@ -350,6 +350,10 @@ impl Harness {
                 Some(request) => request,
                 None => return,
             },
+            Op::Season(dice) => match orders::seasons::resolve(&self.model, dice) {
+                Some(request) => request,
+                None => return,
+            },
             Op::Waitlist { event_no, op } => Request::Waitlist {
                 event_no,
                 request: waitlists::resolve(&self.model, event_no, op),
@@ -443,6 +447,9 @@ impl Harness {
                 // At the desk, the cluster sends the command on behalf of the seller.
                 let principal = if cart.desk { SYSTEM } else { user(by) };
                 (principal, key, hold_command(event_id(event_no), user(by), cart))
+            }
+            Request::HoldForSeason { event_no, sender, hold } => {
+                (user(sender), hold.key, orders::seasons::hold_command(self, event_no, *hold))
             }
             Request::Import { event_no, user: by, orders } => {
                 (user(by), 0, payments::imports::command(event_no, orders))

@@ -234,6 +234,7 @@ pub(super) fn command(
             return (0, CommandKind::CorrectBuyer { booking, buyer, correction });
         }
         SellerAction::Order(step) => return orders::command(harness, booking, step),
+        SellerAction::Season(step) => return orders::seasons::command(harness, booking, step),
         SellerAction::Purchase(step) => return (0, purchases::command(booking, step)),
     };
     (MOVE_KEY, CommandKind::Money(command))
@@ -283,6 +284,7 @@ pub(super) fn add_from_view(booking: &mut Booking, id: BookingId, view: LedgerVi
     ledger.payouts = view.payouts.iter().map(|it| it.refund).collect();
     ledger.charged_for = view.charged_for.map(|it| booking_no(it.locator()));
     ledger.order = view.combined.map(orders::from_order);
+    ledger.season = view.season.map(orders::seasons::from_date);
     ledger.held_by = view.held_by.map(|it| u64::try_from(it.0).unwrap());
     let payments = ledger.desk.iter_mut().map(|it| &mut it.2);
     for text in payments.chain(booking.refunds.iter_mut().map(|it| &mut it.2)) {

@@ -21,6 +21,7 @@ pub(super) enum Op {
     RefundReport(moves::Dice),
     LostRefund(moves::Dice),
     Order(moves::Dice),
+    Season(moves::Dice),
     Consumer(ConsumerOp),
     Email(EmailRequest),
     Waitlist { event_no: usize, op: WaitlistOp },
@@ -150,7 +151,16 @@ pub(super) fn access_code() -> impl Strategy<Value = String> {
 
 pub(super) fn seats_only_cart(seats: Vec<u32>) -> Cart {
     let (areas, ticket_types, access_code) = (Vec::new(), Vec::new(), String::new());
-    Cart { seats_only: true, seats, party: None, areas, ticket_types, access_code, desk: false }
+    Cart {
+        seats_only: true,
+        seats,
+        party: None,
+        areas,
+        ticket_types,
+        access_code,
+        desk: false,
+        season: None,
+    }
 }
 
 pub(super) fn cart() -> impl Strategy<Value = Cart> {
@@ -183,6 +193,7 @@ pub(super) fn cart() -> impl Strategy<Value = Cart> {
                         ticket_types: Vec::new(),
                         access_code,
                         desk,
+                        season: None,
                     };
                 Cart { ticket_types: types_for(cart.quantity()), ..cart }
             }),

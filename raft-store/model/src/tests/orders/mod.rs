@@ -1,5 +1,7 @@
 //! Orders that pay several bookings together, sent to both the inventory and the model.
 
+pub(super) mod seasons;
+
 use rowlock_core::payments::shares::Share;
 use rowlock_types::MoneyCommand;
 use rowlock_types::money::{DirectSale, combined as real};

@@ -127,3 +127,9 @@ fn p1_p4_p6_random_plan_changes_match_the_model() {
 fn plan_changes_alike_on_a_replica_that_evicts_and_crashes() {
     check_eviction(200, &plan_history());
 }
+
+#[test]
+fn p1_p11_plan_changes_under_season_tickets_match_the_model() {
+    let history = || ops::with_inserted(orders::seasons::season_history(), plan_op());
+    compare_histories(0x91a5, 100_000, history);
+}
