@@ -191,6 +191,8 @@ impl Event {
             ticket_types: places.iter().map(|(.., ticket_type)| ticket_type.clone()).collect(),
             fees: self.terms.fees.clone(),
             taxes: self.terms.taxes.clone(),
+            price_rules: self.terms.price_rules.clone(),
+            can_waive_fees: self.terms.had_fees_or_taxes,
             refund_policy: self.terms.refund_policy,
             access_code: cart.access_code.clone(),
             ..BookingTerms::default()

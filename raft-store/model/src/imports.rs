@@ -85,7 +85,7 @@ impl Event {
         let mut booking = self.new_hold(now_ms, (IMPORTED, IMPORT_KEY), &order.cart(), &places);
 
         // The prices already have all fees and taxes in them.
-        booking.terms.fees.clear();
+        booking.remove_fees();
         booking.terms.taxes.clear();
 
         let amount = booking.total();

@@ -231,12 +231,14 @@ impl Model {
         user: u64,
         action: &SellerAction,
     ) -> Response {
-        if user != 0
-            && matches!(
-                action,
-                SellerAction::Purchase(_) | SellerAction::Season(SeasonStep::Exchange { .. })
-            )
-        {
+        // These refuse customers before they look for the booking.
+        let is_for_sellers = matches!(
+            action,
+            SellerAction::Purchase(_)
+                | SellerAction::WaiveFees
+                | SellerAction::Season(SeasonStep::Exchange { .. })
+        );
+        if user != 0 && is_for_sellers {
             return refuse(ErrorCode::NotAllowed);
         }
         let now_ms = self.clock_ms;
@@ -276,6 +278,7 @@ impl Model {
             SellerAction::MoveOut(plan) => booking.move_out(plan),
             SellerAction::AbandonMove(plan) => booking.abandon_move(plan),
             SellerAction::RefundMove(plan) => booking.refund_move(plan),
+            SellerAction::WaiveFees => return self.waive_fees((event_no, number)),
             SellerAction::SetOwner(owner) => booking.set_owner(*owner),
             SellerAction::SettleMove { attempt, handover } => {
                 match (booking.pending_move().cloned(), handover) {

@@ -168,6 +168,7 @@ impl Event {
             ticket_types,
             fees,
             taxes,
+            price_rules: self.terms.price_rules.clone(),
             refund_policy,
             ..BookingTerms::default()
         };

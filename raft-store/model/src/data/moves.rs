@@ -83,6 +83,7 @@ pub enum SellerAction {
         handover: Option<Handover>,
     },
     SetOwner(u64),
+    WaiveFees,
     /// Keeps the codes, unless it `recalls` the tickets.
     CorrectBuyer {
         address: String,

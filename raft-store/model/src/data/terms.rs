@@ -12,6 +12,9 @@ pub struct Terms {
     pub no_orphans: bool,
     pub fees: Vec<Fee>,
     pub taxes: Vec<Tax>,
+    pub price_rules: PriceRules,
+    /// True if the event has ever had a fee or a tax.
+    pub had_fees_or_taxes: bool,
     /// Every ticket type that was ever defined, and the names of those on sale.
     pub ticket_types: Vec<TicketType>,
     pub types_on_sale: Vec<String>,
@@ -35,6 +38,15 @@ pub enum Amount {
 
 /// A fee, and the category that it is limited to, if any.
 pub type Fee = (Amount, Option<usize>);
+
+/// Indexes of the fees and taxes that follow a rule of their own.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct PriceRules {
+    /// These fees are not charged for places that cost nothing.
+    pub waivable_fees: Vec<usize>,
+    /// These taxes are charged besides the first other tax that fits.
+    pub additional_taxes: Vec<usize>,
+}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Promotion {
@@ -76,6 +88,9 @@ pub struct BookingTerms {
     pub ticket_types: Vec<String>,
     pub fees: Vec<Fee>,
     pub taxes: Vec<Tax>,
+    pub price_rules: PriceRules,
+    /// False if the fees were waived, or if the booking was made without fees and taxes.
+    pub can_waive_fees: bool,
     pub refund_policy: Option<RefundPolicy>,
     pub promotion: Option<Promotion>,
     pub channel: String,
@@ -90,6 +105,8 @@ pub enum TermsRequest {
     Limits { order: u32, held: u32, lapsed: u32, no_orphans: bool },
     Fees(Vec<Fee>),
     Taxes(Vec<Tax>),
+    WaivableFees { fees: Vec<Fee>, waivable: Vec<usize> },
+    AdditionalTaxes { taxes: Vec<Tax>, additional: Vec<usize> },
     TicketTypes(Vec<TicketType>),
     Capacities(Vec<Capacity>),
     RefundPolicy(Option<RefundPolicy>),

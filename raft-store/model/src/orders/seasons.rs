@@ -218,7 +218,7 @@ impl Event {
         }
 
         // No fees are added to a season's price, and its buyer can't return single dates.
-        booking.terms.fees.clear();
+        booking.remove_fees();
         booking.terms.refund_policy = None;
 
         self.bookings.push(booking);

@@ -6,6 +6,7 @@ mod best_available;
 mod capacities;
 mod plan_change;
 mod price;
+mod taxes;
 mod ticket_types;
 
 use rowlock_proto::error_code::ErrorCode;
@@ -495,8 +496,12 @@ impl Event {
                 (terms.order_max, terms.held_max) = (order, held);
                 (terms.lapsed_max, terms.no_orphans) = (lapsed, no_orphans);
             }
-            TermsRequest::Fees(fees) => terms.fees = fees,
-            TermsRequest::Taxes(taxes) => terms.taxes = taxes,
+            TermsRequest::Fees(fees) => terms.set_fees(fees, Vec::new()),
+            TermsRequest::Taxes(taxes) => terms.set_taxes(taxes, Vec::new()),
+            TermsRequest::WaivableFees { fees, waivable } => terms.set_fees(fees, waivable),
+            TermsRequest::AdditionalTaxes { taxes, additional } => {
+                terms.set_taxes(taxes, additional)
+            }
             TermsRequest::TicketTypes(ticket_types) => {
                 terms.types_on_sale =
                     ticket_types.iter().map(|ticket_type| ticket_type.name.clone()).collect();

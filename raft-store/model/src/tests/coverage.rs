@@ -28,6 +28,7 @@ fn every_command_is_sent_or_listed_with_a_reason() {
         orders::seasons::season_history,
         payments::imports::import_history,
         payments::lost_refunds::lost_refund_history,
+        payments::price_rules::price_rule_history,
     ];
     let kinds: Vec<Histories> =
         OF_EVENTS.iter().chain(&OTHERS).chain(more).map(|kind| kind()).collect();

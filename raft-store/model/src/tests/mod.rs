@@ -354,6 +354,10 @@ impl Harness {
                 Some(request) => request,
                 None => return,
             },
+            Op::WaiveFees(dice) => match payments::price_rules::resolve(&self.model, dice) {
+                Some(request) => request,
+                None => return,
+            },
             Op::Waitlist { event_no, op } => Request::Waitlist {
                 event_no,
                 request: waitlists::resolve(&self.model, event_no, op),

@@ -235,6 +235,9 @@ pub(super) fn command(
         }
         SellerAction::Order(step) => return orders::command(harness, booking, step),
         SellerAction::Season(step) => return orders::seasons::command(harness, booking, step),
+        SellerAction::WaiveFees => {
+            return (0, CommandKind::Terms(TermsCommand::WaiveFees { booking }));
+        }
         SellerAction::Purchase(step) => return (0, purchases::command(booking, step)),
     };
     (MOVE_KEY, CommandKind::Money(command))

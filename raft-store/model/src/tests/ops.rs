@@ -22,6 +22,7 @@ pub(super) enum Op {
     LostRefund(moves::Dice),
     Order(moves::Dice),
     Season(moves::Dice),
+    WaiveFees(moves::Dice),
     Consumer(ConsumerOp),
     Email(EmailRequest),
     Waitlist { event_no: usize, op: WaitlistOp },

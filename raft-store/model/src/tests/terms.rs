@@ -16,7 +16,7 @@ pub(super) enum TermsOp {
     ApplyPromotion { pick: u8, code: String },
 }
 
-fn amount() -> impl Strategy<Value = Amount> {
+pub(super) fn amount() -> impl Strategy<Value = Amount> {
     prop_oneof![
         (0_u64..8).prop_map(Amount::PerPlace),
         (0_u64..25).prop_map(Amount::PerBooking),
@@ -25,7 +25,7 @@ fn amount() -> impl Strategy<Value = Amount> {
     ]
 }
 
-fn category() -> impl Strategy<Value = Option<usize>> {
+pub(super) fn category() -> impl Strategy<Value = Option<usize>> {
     prop_oneof![3 => Just(None), 1 => Just(Some(0)), 1 => Just(Some(1))]
 }
 
@@ -47,7 +47,7 @@ fn small_limit(end: u32) -> impl Strategy<Value = u32> {
     prop_oneof![3 => Just(0), 2 => 1..end]
 }
 
-fn promotion() -> impl Strategy<Value = Promotion> {
+pub(super) fn promotion() -> impl Strategy<Value = Promotion> {
     // Few codes, so that one may be added again, with the same terms or others.
     let code = prop_oneof![Just("spring"), Just("two")].prop_map(str::to_owned);
     let until = prop_oneof![4 => Just(0_u64), 1 => Just(15_000_u64)];
@@ -103,7 +103,7 @@ pub(super) fn refund_policy(policy: RealRefundPolicy) -> RefundPolicy {
     (policy.notice_ms, amount)
 }
 
-fn tax() -> impl Strategy<Value = Tax> {
+pub(super) fn tax() -> impl Strategy<Value = Tax> {
     let rate = prop_oneof![Just(10_000_u64), Just(20_000), Just(8_875), Just(0)];
     let scope = prop_oneof![
         2 => Just(TaxScope::All),
@@ -245,6 +245,14 @@ fn fee_kind(amount: Amount) -> FeeKind {
     }
 }
 
+fn real_fee((amount, category): Fee) -> RealFee {
+    RealFee { name: "service".to_owned(), kind: fee_kind(amount), categories: categories(category) }
+}
+
+fn real_indexes(indexes: &[usize]) -> Vec<u32> {
+    indexes.iter().map(|&index| u32::try_from(index).unwrap()).collect()
+}
+
 pub(super) fn command(
     harness: &Harness,
     event_no: usize,
@@ -273,12 +281,15 @@ pub(super) fn command(
             TermsCommand::SetRefundPolicy { event, policy: refund_policy.map(policy) }
         }
         TermsRequest::Fees(fees) => {
-            let fee = |(amount, category): Fee| RealFee {
-                name: "service".to_owned(),
-                kind: fee_kind(amount),
-                categories: categories(category),
-            };
-            TermsCommand::SetFees { event, fees: fees.into_iter().map(fee).collect() }
+            TermsCommand::SetFees { event, fees: fees.into_iter().map(real_fee).collect() }
+        }
+        TermsRequest::WaivableFees { fees, waivable } => {
+            let fees = fees.into_iter().map(real_fee).collect();
+            TermsCommand::SetWaivableFees { event, fees, waived: real_indexes(&waivable) }
+        }
+        TermsRequest::AdditionalTaxes { taxes, additional } => {
+            let taxes = taxes.into_iter().map(real_tax).collect();
+            TermsCommand::SetAdditionalTaxes { event, taxes, additional: real_indexes(&additional) }
         }
         TermsRequest::Taxes(taxes) => {
             TermsCommand::SetTaxes { event, taxes: taxes.into_iter().map(real_tax).collect() }

@@ -2,6 +2,7 @@
 
 pub(super) mod imports;
 pub(super) mod lost_refunds;
+pub(super) mod price_rules;
 pub(super) mod refund_reports;
 
 use rowlock_core::Revenue;
