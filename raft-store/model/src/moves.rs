@@ -149,7 +149,7 @@ impl Booking {
             "nothing to pay".clone_into(reference);
         } else if pays_out {
             TILL.clone_into(reference);
-            self.ledger.payouts.push(number);
+            self.ledger.payouts.push((number, Tender::Cash));
         }
     }
 
@@ -275,6 +275,9 @@ impl Model {
             SellerAction::RecordRefund { key, places, amount } => {
                 return self.record_lost_refund((event_no, number), *key, places, *amount);
             }
+            SellerAction::SettleAtDesk { refund, tender, name } => booking
+                .settle_at_desk(*refund, *tender, name)
+                .map_err(|code| Box::new(refuse(code))),
             SellerAction::MoveOut(plan) => booking.move_out(plan),
             SellerAction::AbandonMove(plan) => booking.abandon_move(plan),
             SellerAction::RefundMove(plan) => booking.refund_move(plan),

@@ -417,7 +417,8 @@ impl Model {
             received.saturating_sub(paid_back.sum::<u64>() + booking.ledger.open_chargebacks());
         // The bank does not know of cash that the desk has paid out.
         if !booking.ledger.payouts.is_empty() {
-            let unrefunded = booking.unrefunded_at_provider(|it| !it.2.is_empty());
+            let unrefunded = booking.unrefunded_at_provider(|it| !it.2.is_empty())
+                + booking.paid_out_for_provider();
             max = max.max(unrefunded.saturating_sub(booking.ledger.open_chargebacks()));
         }
         if amount > max {

@@ -170,8 +170,8 @@ pub struct Ledger {
     pub reduction: u64,
     /// Taxes in each refund, by its number.
     pub refund_taxes: BTreeMap<u32, Vec<TaxLine>>,
-    /// Numbers of the refunds that were paid in cash.
-    pub payouts: Vec<u32>,
+    /// Number and tender of each refund that the desk has paid with a tender of its choice.
+    pub payouts: Vec<(u32, Tender)>,
     /// The move onto this booking, and those away from it.
     pub move_in: Option<Move>,
     pub moves_out: Vec<Move>,

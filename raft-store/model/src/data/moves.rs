@@ -75,6 +75,12 @@ pub enum SellerAction {
         places: Vec<u32>,
         amount: u64,
     },
+    /// Records that the desk has paid a refund, whoever owed it.
+    SettleAtDesk {
+        refund: u32,
+        tender: Tender,
+        name: String,
+    },
     MoveOut(MovePlan),
     AbandonMove(MovePlan),
     RefundMove(MovePlan),

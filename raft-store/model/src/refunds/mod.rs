@@ -1,5 +1,6 @@
 //! Refunds by the organiser, and returns by customers under the refund policy of their booking.
 
+mod desk;
 mod lost;
 mod reports;
 

@@ -45,7 +45,8 @@ impl Model {
         let failures: Vec<&str> = failures.map(|it| it.1.as_str()).collect();
         let current = booking.current_attempt(refund);
         let paid_nothing = recorded.is_some_and(|it| it.1 == 0 && !it.2.is_empty());
-        let is_other = paid_nothing || !(current.is_empty() || current == name);
+        let is_replaced = paid_nothing || booking.is_paid_out(refund);
+        let is_other = is_replaced || !(current.is_empty() || current == name);
 
         match is_failed {
             _ if failures.contains(&name) => {}

@@ -358,6 +358,10 @@ impl Harness {
                 Some(request) => request,
                 None => return,
             },
+            Op::DeskRefund(dice) => match payments::desk_refunds::resolve(&self.model, dice) {
+                Some(request) => request,
+                None => return,
+            },
             Op::Waitlist { event_no, op } => Request::Waitlist {
                 event_no,
                 request: waitlists::resolve(&self.model, event_no, op),

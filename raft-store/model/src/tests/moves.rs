@@ -220,6 +220,10 @@ pub(super) fn command(
             let refund = Box::new(LostRefund { places, amount, reason: "restored".to_owned() });
             return (key, CommandKind::Money(MoneyCommand::RecordRefund { booking, refund }));
         }
+        SellerAction::SettleAtDesk { refund, tender, name } => {
+            let paid = Box::new(DeskPayment { tender: real_tender(tender), reference: name });
+            MoneyCommand::SettleAtDesk { booking, refund, paid }
+        }
         SellerAction::MoveOut(it) => MoneyCommand::MoveOut { booking, plan: real_plan(it) },
         SellerAction::AbandonMove(it) => MoneyCommand::AbandonMove { booking, plan: real_plan(it) },
         SellerAction::RefundMove(it) => MoneyCommand::RefundMove { booking, plan: real_plan(it) },
@@ -284,7 +288,7 @@ pub(super) fn add_from_view(booking: &mut Booking, id: BookingId, view: LedgerVi
             false => assert_eq!(ledger.pending_refunds.insert(refund, reference), None),
         }
     }
-    ledger.payouts = view.payouts.iter().map(|it| it.refund).collect();
+    ledger.payouts = view.payouts.iter().map(|it| (it.refund, model_tender(it.tender))).collect();
     ledger.charged_for = view.charged_for.map(|it| booking_no(it.locator()));
     ledger.order = view.combined.map(orders::from_order);
     ledger.season = view.season.map(orders::seasons::from_date);

@@ -23,6 +23,7 @@ pub(super) enum Op {
     Order(moves::Dice),
     Season(moves::Dice),
     WaiveFees(moves::Dice),
+    DeskRefund(moves::Dice),
     Consumer(ConsumerOp),
     Email(EmailRequest),
     Waitlist { event_no: usize, op: WaitlistOp },

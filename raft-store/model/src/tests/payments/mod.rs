@@ -1,5 +1,6 @@
 //! Requests about payments, sent to both the inventory and the model.
 
+pub(super) mod desk_refunds;
 pub(super) mod imports;
 pub(super) mod lost_refunds;
 pub(super) mod price_rules;
