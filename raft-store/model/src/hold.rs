@@ -10,11 +10,46 @@ use crate::data::{
     SEATS_PER_HOLD_MAX, refuse,
 };
 
+/// A place with its price and its ticket type.
+pub(super) type PricedPlace = (Place, u64, String);
+
 impl Cart {
+    /// Returns a cart of exactly these places, each with its ticket type.
+    pub(super) fn of_places(places: &[Place], ticket_types: Vec<String>) -> Self {
+        let mut seats = Vec::new();
+        let mut areas: BTreeMap<u16, u32> = BTreeMap::new();
+        for place in places {
+            match *place {
+                Place::Seat(seat) => seats.push(seat),
+                Place::Area(area) => *areas.entry(area).or_default() += 1,
+            }
+        }
+
+        Self {
+            seats_only: false,
+            seats,
+            party: None,
+            areas: areas.into_iter().collect(),
+            ticket_types,
+            access_code: String::new(),
+            desk: false,
+            season: None,
+        }
+    }
+
     pub fn quantity(&self) -> usize {
         let areas: usize = self.areas.iter().map(|&(_, count)| count as usize).sum();
         let party = self.party.as_ref().map_or(0, |party| party.size as usize);
         self.seats.len() + party + areas
+    }
+
+    /// Returns these seats, followed by the cart's places in areas.
+    pub(super) fn places_with(&self, seats: &[u32]) -> Vec<Place> {
+        let open = self
+            .areas
+            .iter()
+            .flat_map(|&(area, count)| std::iter::repeat_n(Place::Area(area), count as usize));
+        seats.iter().copied().map(Place::Seat).chain(open).collect()
     }
 
     pub(super) fn check_shape(&self) -> Option<Response> {
@@ -57,15 +92,8 @@ impl Model {
             }
             return Response::Booking((event_no, number, booking));
         }
-        let refused = event.refusals.iter().rev().find(|(its_user, its_key, _, at, _)| {
-            *its_user == user && *its_key == key && at + REFUSAL_TTL_MS >= now
-        });
-        if let Some((_, _, earlier, _, response)) = refused {
-            return if earlier == cart {
-                response.clone()
-            } else {
-                refuse(ErrorCode::IdempotencyKeyReused)
-            };
+        if let Some(response) = event.cached_refusal(now, (user, key), cart) {
+            return response;
         }
         // Refusals of malformed requests are not cached.
         let (seats, quantity) = (&cart.seats, cart.quantity());
@@ -83,17 +111,10 @@ impl Model {
                 None => Ok(Vec::new()),
             },
         };
-        let places = |seats: &[u32]| -> Vec<Place> {
-            let open = cart
-                .areas
-                .iter()
-                .flat_map(|&(area, count)| std::iter::repeat_n(Place::Area(area), count as usize));
-            seats.iter().copied().map(Place::Seat).chain(open).collect()
-        };
         let found = found.and_then(|best| {
             let seats: Vec<u32> = seats.iter().copied().chain(best).collect();
             let ticket_types = event.ticket_types_of(cart, now)?;
-            let typed = places(&seats).into_iter().zip(ticket_types.iter().cloned());
+            let typed = cart.places_with(&seats).into_iter().zip(ticket_types.iter().cloned());
             let typed: Vec<_> = typed.collect();
             match event
                 .check_ticket_type_limits(&[], &typed)
@@ -106,49 +127,98 @@ impl Model {
         let (seats, ticket_types): (Vec<u32>, Vec<String>) = match found {
             Ok(found) => found,
             Err(response) => {
-                event.refusals.retain(|(_, _, _, at, _)| at + REFUSAL_TTL_MS >= now);
-                let count =
-                    event.refusals.iter().filter(|(its_user, ..)| *its_user == user).count();
-                if count < REFUSALS_PER_USER_MAX {
-                    event.refusals.push((user, key, cart.clone(), now, (*response).clone()));
-                }
+                event.cache_refusal(now, (user, key), cart, &response);
                 return *response;
             }
         };
-        let places = places(&seats);
-        let categories = places.iter().map(|&place| event.category_of(place)).collect();
-        let prices = places
-            .iter()
-            .zip(&ticket_types)
-            .map(|(&place, ticket_type)| event.price_of(place, ticket_type));
-        let prices: Vec<u64> = prices.collect();
-        let (fees, access_code) = (event.terms.fees.clone(), cart.access_code.clone());
-        let (refund_policy, taxes) = (event.terms.refund_policy, event.terms.taxes.clone());
+        let priced = |(place, ticket_type): (Place, String)| {
+            (place, event.price_of(place, &ticket_type), ticket_type)
+        };
+        let places = cart.places_with(&seats).into_iter().zip(ticket_types);
+        let places: Vec<PricedPlace> = places.map(priced).collect();
+
+        let mut booking = event.new_hold(now, (user, key), cart, &places);
+        booking.terms.channel = channel;
+        event.bookings.push(booking.clone());
+        let number = u32::try_from(event.bookings.len()).unwrap_or(u32::MAX);
+        Response::Booking((event_no, number, booking))
+    }
+}
+
+impl Event {
+    /// Returns the response to a request whose key was refused before.
+    pub(super) fn cached_refusal(
+        &self,
+        now: u64,
+        (user, key): (u64, u64),
+        cart: &Cart,
+    ) -> Option<Response> {
+        let (_, _, earlier, _, response) =
+            self.refusals.iter().rfind(|(its_user, its_key, _, at, _)| {
+                *its_user == user && *its_key == key && at + REFUSAL_TTL_MS >= now
+            })?;
+        Some(if earlier == cart {
+            response.clone()
+        } else {
+            refuse(ErrorCode::IdempotencyKeyReused)
+        })
+    }
+
+    pub(super) fn cache_refusal(
+        &mut self,
+        now: u64,
+        (user, key): (u64, u64),
+        cart: &Cart,
+        response: &Response,
+    ) {
+        self.refusals.retain(|(_, _, _, at, _)| at + REFUSAL_TTL_MS >= now);
+        let count = self.refusals.iter().filter(|(its_user, ..)| *its_user == user).count();
+        if count < REFUSALS_PER_USER_MAX {
+            self.refusals.push((user, key, cart.clone(), now, response.clone()));
+        }
+    }
+
+    /// Returns a hold under the current terms of the general sale. In `places`, the seats must come first.
+    pub(super) fn new_hold(
+        &self,
+        now: u64,
+        (user, key): (u64, u64),
+        cart: &Cart,
+        places: &[PricedPlace],
+    ) -> Booking {
         let terms = BookingTerms {
-            categories,
-            ticket_types,
-            fees,
-            taxes,
-            refund_policy,
-            channel,
-            access_code,
+            categories: places.iter().map(|(place, ..)| self.category_of(*place)).collect(),
+            ticket_types: places.iter().map(|(.., ticket_type)| ticket_type.clone()).collect(),
+            fees: self.terms.fees.clone(),
+            taxes: self.terms.taxes.clone(),
+            price_rules: self.terms.price_rules.clone(),
+            can_waive_fees: self.terms.had_fees_or_taxes,
+            refund_policy: self.terms.refund_policy,
+            access_code: cart.access_code.clone(),
             ..BookingTerms::default()
         };
+
         // Places are listed singly, because two in one area may have different prices.
-        let open = places.iter().zip(&prices).filter_map(|(place, &price)| match place {
-            Place::Area(area) => Some((*area, 1, price)),
-            Place::Seat(_) => None,
-        });
-        let areas = open.collect();
-        let booking = Booking {
+        let (mut seats, mut prices, mut areas) = (Vec::new(), Vec::new(), Vec::new());
+        for &(place, price, _) in places {
+            match place {
+                Place::Seat(seat) => {
+                    seats.push(seat);
+                    prices.push(price);
+                }
+                Place::Area(area) => areas.push((area, 1, price)),
+            }
+        }
+
+        Booking {
             terms,
             user,
             key,
             state: BookingState::Held,
-            prices: prices[..seats.len()].to_vec(),
+            prices,
             seats,
             created_ms: now,
-            expires_ms: now + event.ttl_ms,
+            expires_ms: now + self.ttl_ms,
             payment_until_ms: 0,
             attempt: 0,
             intent: String::new(),
@@ -169,10 +239,7 @@ impl Model {
             link_version: 0,
             purchase: Purchase::default(),
             past_requests: PastRequests::default(),
-        };
-        event.bookings.push(booking.clone());
-        let number = u32::try_from(event.bookings.len()).unwrap_or(u32::MAX);
-        Response::Booking((event_no, number, booking))
+        }
     }
 }
 
@@ -210,6 +277,20 @@ fn as_granted(booking: &Booking) -> Booking {
     }
 }
 
+/// Refuses a new hold, online or at the `desk`, if the event's state allows none.
+pub(super) fn check_state(event: &Event, desk: bool) -> Option<Response> {
+    match event.visible_state() {
+        EventState::OnSale => None,
+        EventState::Paused if desk && event.grace.is_none() => None,
+        EventState::Ended if desk && event.is_desk_only() => {
+            event.grace.map(|_| refuse(ErrorCode::SalePaused))
+        }
+        EventState::Draft => Some(refuse(ErrorCode::EventStateConflict)),
+        EventState::Cancelled | EventState::Ended => Some(refuse(ErrorCode::SaleClosed)),
+        EventState::Paused => Some(refuse(ErrorCode::SalePaused)),
+    }
+}
+
 fn check_hold(
     event: &Event,
     now: u64,
@@ -217,17 +298,8 @@ fn check_hold(
     cart: &Cart,
     quantity: usize,
 ) -> Option<Response> {
-    match event.visible_state() {
-        EventState::OnSale => {}
-        EventState::Paused if cart.desk && event.grace.is_none() => {}
-        EventState::Ended if cart.desk && event.is_desk_only() => {
-            if event.grace.is_some() {
-                return Some(refuse(ErrorCode::SalePaused));
-            }
-        }
-        EventState::Draft => return Some(refuse(ErrorCode::EventStateConflict)),
-        EventState::Cancelled | EventState::Ended => return Some(refuse(ErrorCode::SaleClosed)),
-        EventState::Paused => return Some(refuse(ErrorCode::SalePaused)),
+    if let Some(response) = check_state(event, cart.desk) {
+        return Some(response);
     }
     let Some(channel) = event.channel_for_code(&cart.access_code) else {
         return Some(refuse(ErrorCode::AccessCodeUnknown));

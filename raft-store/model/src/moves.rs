@@ -4,17 +4,17 @@ use rowlock_proto::error_code::ErrorCode;
 
 use crate::data::{
     Booking, BookingNo, BookingState, Handover, Model, Move, MovePlan, MoveState, Response,
-    SellerAction, Tender, refuse,
+    SeasonStep, SellerAction, Tender, refuse,
 };
 
-/// The key of all commands of moves. They recognise a repeat by its plan.
+/// The key of the commands of moves and orders that recognise a repeat by its contents.
 pub(super) const MOVE_KEY: u64 = 1_000;
-/// The reference of a move's sale and payout.
+/// The reference of a move's sale and payout, and of an order's sale.
 pub(super) const TILL: &str = "till";
 
-type Outcome = Result<(), Box<Response>>;
+pub(super) type Outcome = Result<(), Box<Response>>;
 
-fn require(condition: bool, code: ErrorCode, limit: u64) -> Outcome {
+pub(super) fn require(condition: bool, code: ErrorCode, limit: u64) -> Outcome {
     if condition { Ok(()) } else { Err(Box::new(Response::Refused(code, Vec::new(), limit))) }
 }
 
@@ -28,7 +28,7 @@ impl Booking {
         matches!(self.state, BookingState::Confirmed | BookingState::Refunded)
     }
 
-    fn next_refund(&self) -> u32 {
+    pub(super) fn next_refund(&self) -> u32 {
         u32::try_from(self.refunds.len()).unwrap_or(u32::MAX)
     }
 
@@ -50,16 +50,22 @@ impl Booking {
         self.total() - if is_all { 0 } else { self.total_without(places) }
     }
 
-    fn begin_move(&mut self, plan: &MovePlan, reduction: u64, closed: Option<Response>) -> Outcome {
-        if self.ledger.move_in.as_ref().is_some_and(|it| it.plan.old == plan.old) {
-            return Ok(());
-        }
+    /// Refuses unless the booking is a live hold, with no payment in progress.
+    pub(super) fn check_unsold(&self) -> Outcome {
         let code = match self.state {
             BookingState::Paying | BookingState::Capturing => ErrorCode::PaymentInProgress,
             BookingState::Expired => ErrorCode::BookingExpired,
             _ => ErrorCode::BookingStateConflict,
         };
-        require(self.state == BookingState::Held, code, 0)?;
+        require(self.state == BookingState::Held, code, 0)
+    }
+
+    fn begin_move(&mut self, plan: &MovePlan, reduction: u64, closed: Option<Response>) -> Outcome {
+        if self.ledger.move_in.as_ref().is_some_and(|it| it.plan.old == plan.old) {
+            return Ok(());
+        }
+        self.check_unsold()?;
+        require(!self.is_season(), ErrorCode::SeasonIndivisible, 0)?;
         require(self.cart.desk, ErrorCode::NotAllowed, 0)?;
         require(plan.attempt == self.attempt + 1, ErrorCode::PaymentFenced, 0)?;
         closed.map_or(Ok(()), |it| Err(Box::new(it)))?;
@@ -143,7 +149,7 @@ impl Booking {
             "nothing to pay".clone_into(reference);
         } else if pays_out {
             TILL.clone_into(reference);
-            self.ledger.payouts.push(number);
+            self.ledger.payouts.push((number, Tender::Cash));
         }
     }
 
@@ -225,7 +231,14 @@ impl Model {
         user: u64,
         action: &SellerAction,
     ) -> Response {
-        if user != 0 && matches!(action, SellerAction::Purchase(_)) {
+        // These refuse customers before they look for the booking.
+        let is_for_sellers = matches!(
+            action,
+            SellerAction::Purchase(_)
+                | SellerAction::WaiveFees
+                | SellerAction::Season(SeasonStep::Exchange { .. })
+        );
+        if user != 0 && is_for_sellers {
             return refuse(ErrorCode::NotAllowed);
         }
         let now_ms = self.clock_ms;
@@ -240,6 +253,7 @@ impl Model {
             SellerAction::ReportRefund { refund, name, is_failed } => {
                 return self.report_refund((event_no, number), user, (*refund, name, *is_failed));
             }
+            SellerAction::Order(step) => self.apply_order((event_no, number), user, step),
             _ if user != 0 => return refuse(ErrorCode::NotAllowed),
             SellerAction::BeginMove(plan) => booking.begin_move(plan, 0, closed),
             SellerAction::BeginReducedMove(plan, reduction) => {
@@ -258,9 +272,16 @@ impl Model {
                 booking.take_chargeback(shift);
                 Ok(())
             }
+            SellerAction::RecordRefund { key, places, amount } => {
+                return self.record_lost_refund((event_no, number), *key, places, *amount);
+            }
+            SellerAction::SettleAtDesk { refund, tender, name } => booking
+                .settle_at_desk(*refund, *tender, name)
+                .map_err(|code| Box::new(refuse(code))),
             SellerAction::MoveOut(plan) => booking.move_out(plan),
             SellerAction::AbandonMove(plan) => booking.abandon_move(plan),
             SellerAction::RefundMove(plan) => booking.refund_move(plan),
+            SellerAction::WaiveFees => return self.waive_fees((event_no, number)),
             SellerAction::SetOwner(owner) => booking.set_owner(*owner),
             SellerAction::SettleMove { attempt, handover } => {
                 match (booking.pending_move().cloned(), handover) {
@@ -282,6 +303,7 @@ impl Model {
             SellerAction::CorrectBuyer { address, recalls } => {
                 return self.correct_buyer((event_no, number), address, *recalls);
             }
+            SellerAction::Season(step) => return self.apply_season((event_no, number), step),
             SellerAction::Purchase(step) => return self.apply_purchase((event_no, number), step),
         };
         outcome.map_or_else(

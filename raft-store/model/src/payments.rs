@@ -3,8 +3,9 @@
 use rowlock_proto::error_code::ErrorCode;
 
 use crate::data::{
-    Booking, BookingState, Event, EventState, Funds, Ledger, Model, PAYMENT_EXTRA_MS,
-    PaymentRequest, Place, Refund, Response, Tender, refuse,
+    Booking, BookingState, EARLIER_ATTEMPTS_MAX, Event, EventState, Funds, Ledger, Model,
+    NO_INTENT, OrderPayment, PAYMENT_EXTRA_MS, PaymentRequest, Place, Refund, Response, Tender,
+    refuse,
 };
 
 impl Ledger {
@@ -38,6 +39,14 @@ impl Booking {
         self.decline_reason.clear();
     }
 
+    /// Returns the payment attempt that a request began, if its key is still remembered.
+    fn attempt_begun_by(&self, key: u64) -> Option<u32> {
+        let attempts = (1_u32..).zip(&self.past_requests.payment_keys);
+        let mut remembered =
+            attempts.filter(|(attempt, _)| attempt + EARLIER_ATTEMPTS_MAX >= self.attempt);
+        remembered.find(|(_, its_key)| **its_key == key).map(|(attempt, _)| attempt)
+    }
+
     pub fn is_complimentary(&self) -> bool {
         self.ledger.direct.is_some()
             && self.ledger.desk.first().is_some_and(|it| it.0 == Tender::Complimentary)
@@ -64,6 +73,13 @@ impl Booking {
     /// Refunds `price` less any chargebacks: through the provider as far as possible, and the rest at the desk.
     pub(super) fn add_refund(&mut self, key: u64, price: u64) {
         self.split_refund(key, price, self.left_at_provider(|_| true));
+    }
+
+    /// A refund of zero is not sent to the provider.
+    pub(super) fn settle_last_refund_if_zero(&mut self) {
+        if let Some((_, 0, name)) = self.refunds.last_mut() {
+            "nothing to pay".clone_into(name);
+        }
     }
 
     pub(super) fn split_refund(&mut self, key: u64, price: u64, refundable: u64) {
@@ -154,14 +170,31 @@ impl Model {
         key: u64,
         amount: u64,
     ) -> Response {
+        if self.find_booking(event_no, number, user).is_some_and(|booking| booking.is_season()) {
+            return refuse(ErrorCode::SeasonIndivisible);
+        }
+        self.begin_attempt(event_no, number, user, key, amount)
+    }
+
+    pub(super) fn begin_attempt(
+        &mut self,
+        event_no: usize,
+        number: u32,
+        user: u64,
+        key: u64,
+        amount: u64,
+    ) -> Response {
         let in_grace = self.events.get(event_no).is_some_and(|event| event.grace.is_some());
         let closed = self.closed_for_hold(event_no, number, false);
         let Some(booking) = self.find_booking(event_no, number, user) else {
             return refuse(ErrorCode::BookingNotFound);
         };
+        if booking.open_order().is_some() {
+            return refuse(ErrorCode::PaymentInProgress);
+        }
+
         let total = booking.total();
-        let before = (1_u32..).zip(&booking.past_requests.payment_keys).find(|(_, of)| **of == key);
-        let before = before.map(|(attempt, _)| attempt);
+        let before = booking.attempt_begun_by(key);
         let begun = match booking.state {
             BookingState::Confirmed => None,
             BookingState::Held if before.is_some() => before,
@@ -212,6 +245,9 @@ impl Model {
         {
             return refuse(ErrorCode::PaymentFenced);
         }
+        if booking.open_order().is_some() && intent == NO_INTENT {
+            return refuse(ErrorCode::PaymentFenced);
+        }
         let event = self.events.get(event_no).expect("its booking was found");
         let places = booking.places();
         let count_of = |of: Place| {
@@ -240,6 +276,9 @@ impl Model {
         }
         if changed && state == BookingState::Confirmed {
             booking.confirmed_ms = now;
+            if let Some(order) = &mut booking.ledger.order {
+                order.payment = Some(OrderPayment::Intent(intent.to_owned()));
+            }
             let (buyer, desk) = (booking.user, booking.cart.desk);
             self.events[event_no].end_pass_after_purchase(buyer, desk);
         }
@@ -266,10 +305,15 @@ impl Model {
             return refuse(ErrorCode::BookingNotFound);
         };
         let paid = matches!(booking.state, BookingState::Confirmed | BookingState::Refunded);
-        if attempt == 0 || booking.attempt != attempt || paid || booking.pending_move().is_some() {
+        let follows_another = booking.pending_move().is_some() || booking.is_waiting_part();
+        if attempt == 0 || booking.attempt != attempt || paid || follows_another {
             return refuse(ErrorCode::PaymentFenced);
         }
         if matches!(booking.state, BookingState::Paying | BookingState::Capturing) {
+            // The failure of an order is final, so a late charge must not find its intent.
+            if booking.ledger.order.take().is_some() {
+                booking.intent.clear();
+            }
             reason.clone_into(&mut booking.decline_reason);
             booking.state = if booking.expires_ms + 2 * bound <= now {
                 BookingState::Expired
@@ -297,7 +341,7 @@ impl Model {
                 self.reverse_chargeback(*event_no, *number, *user, (*key, name))
             }
             PaymentRequest::Exchange { event_no, number, user, key, exchange } => {
-                self.exchange((*event_no, *number), *user, *key, exchange)
+                self.exchange((*event_no, *number), *user, *key, exchange, &[])
             }
             PaymentRequest::RefundAmount { event_no, number, user, key, amount } => {
                 self.refund_amount((*event_no, *number), *user, *key, *amount)
@@ -373,7 +417,8 @@ impl Model {
             received.saturating_sub(paid_back.sum::<u64>() + booking.ledger.open_chargebacks());
         // The bank does not know of cash that the desk has paid out.
         if !booking.ledger.payouts.is_empty() {
-            let unrefunded = booking.unrefunded_at_provider(|it| !it.2.is_empty());
+            let unrefunded = booking.unrefunded_at_provider(|it| !it.2.is_empty())
+                + booking.paid_out_for_provider();
             max = max.max(unrefunded.saturating_sub(booking.ledger.open_chargebacks()));
         }
         if amount > max {
@@ -430,6 +475,9 @@ impl Model {
             return refuse(ErrorCode::NotAllowed);
         }
         match booking.state {
+            BookingState::Held if booking.is_season() => {
+                return refuse(ErrorCode::SeasonIndivisible);
+            }
             BookingState::Held if closed.is_some() => return closed.expect("it is some"),
             BookingState::Held if in_grace => return refuse(ErrorCode::SalePaused),
             BookingState::Held => {}

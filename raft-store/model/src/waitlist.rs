@@ -168,6 +168,7 @@ impl Event {
             ticket_types,
             fees,
             taxes,
+            price_rules: self.terms.price_rules.clone(),
             refund_policy,
             ..BookingTerms::default()
         };
@@ -215,6 +216,7 @@ impl Event {
                 ticket_types: Vec::new(),
                 access_code: String::new(),
                 desk: false,
+                season: None,
             },
             past_requests: PastRequests::default(),
         });

@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Amount, BookingNo, BookingTerms, ChargebackShift, Move, Party, Purchase, TaxLine};
+use super::{
+    Amount, BookingNo, BookingTerms, ChargebackShift, Move, Order, Party, Purchase, SeasonDate,
+    TaxLine,
+};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BookingState {
@@ -66,7 +69,7 @@ pub struct Booking {
 pub type BookingSnapshot = (usize, u32, Booking);
 
 /// A seat, or one place in a general admission area.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Place {
     Seat(u32),
     Area(u16),
@@ -89,6 +92,7 @@ pub enum Removal {
     Release { places: Vec<u32> },
     Refund { places: Vec<u32>, reason: &'static str, block: bool },
     Amount(u64),
+    LostRefund { places: Vec<u32>, amount: u64 },
 }
 
 /// The exchanges of a booking.
@@ -124,6 +128,8 @@ pub struct Cart {
     pub access_code: String,
     /// True if a seller holds the places for a customer at the desk.
     pub desk: bool,
+    /// The season and its lead, if the request is for a date of a season ticket.
+    pub season: Option<Box<(String, Option<BookingNo>)>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -164,8 +170,8 @@ pub struct Ledger {
     pub reduction: u64,
     /// Taxes in each refund, by its number.
     pub refund_taxes: BTreeMap<u32, Vec<TaxLine>>,
-    /// Numbers of the refunds that were paid in cash.
-    pub payouts: Vec<u32>,
+    /// Number and tender of each refund that the desk has paid with a tender of its choice.
+    pub payouts: Vec<(u32, Tender)>,
     /// The move onto this booking, and those away from it.
     pub move_in: Option<Move>,
     pub moves_out: Vec<Move>,
@@ -173,6 +179,10 @@ pub struct Ledger {
     pub charged_for: Option<BookingNo>,
     /// The clerk who held the booking, if it was given to a customer since.
     pub held_by: Option<u64>,
+    /// The order in which the booking is being paid, or was paid.
+    pub order: Option<Order>,
+    /// Present if the booking is a date of a season ticket.
+    pub season: Option<SeasonDate>,
 }
 
 #[derive(Clone, Debug)]

@@ -3,8 +3,11 @@
 mod booking;
 mod directory;
 mod event;
+mod imports;
 mod moves;
+mod orders;
 mod purchases;
+mod seasons;
 mod terms;
 mod waiting;
 
@@ -13,8 +16,11 @@ use rowlock_proto::error_code::ErrorCode;
 pub use self::booking::*;
 pub use self::directory::*;
 pub use self::event::*;
+pub use self::imports::*;
 pub use self::moves::*;
+pub use self::orders::*;
 pub use self::purchases::*;
+pub use self::seasons::*;
 pub use self::terms::*;
 pub use self::waiting::*;
 
@@ -22,6 +28,10 @@ pub use self::waiting::*;
 pub const REFUSAL_TTL_MS: u64 = 600_000;
 pub const REFUSALS_PER_USER_MAX: usize = 32;
 pub const PAYMENT_EXTRA_MS: u64 = 300_000;
+/// Number of payment attempts before the latest whose keys are remembered.
+pub const EARLIER_ATTEMPTS_MAX: u32 = 8;
+/// Attached in place of an intent, so that the attempt can't get one.
+pub const NO_INTENT: &str = "none";
 pub const SEATS_PER_HOLD_MAX: usize = 100;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,6 +47,8 @@ pub enum Response {
     /// Number of background steps that were taken, and whether more are due.
     Processed(u32, bool),
     Scans(Vec<ScanOutcome>),
+    /// For each order, whether it was imported before, or its refusal.
+    Imported(Vec<Result<bool, Box<Self>>>),
     Consumer(Consumer),
     WaitlistEntry(EntryView),
     LoginAlive(bool),
@@ -71,6 +83,8 @@ pub enum Request {
     Reprice { event_no: usize, prices: Vec<u64> },
     UpdateEvent { event_no: usize, to: EventUpdate },
     Hold { event_no: usize, user: u64, key: u64, cart: Cart },
+    HoldForSeason { event_no: usize, sender: u64, hold: Box<SeasonHold> },
+    Import { event_no: usize, user: u64, orders: Vec<ImportedOrder> },
     Block { event_no: usize, seats: Vec<u32> },
     Unblock { event_no: usize, seats: Vec<u32> },
     ChangePlan { event_no: usize, from: Box<SeatingPlan>, to: Box<SeatingPlan>, removed: Vec<u32> },

@@ -1,6 +1,6 @@
 //! Moves of places to another booking, and changes of a booking's owner and buyer.
 
-use super::{PurchaseStep, Tender};
+use super::{OrderStep, PurchaseStep, SeasonStep, Tender};
 
 /// An event's number, and a booking's number in it.
 pub type BookingNo = (usize, u32);
@@ -69,6 +69,18 @@ pub enum SellerAction {
         name: String,
         is_failed: bool,
     },
+    /// Records a refund of places for which the provider has paid `amount`.
+    RecordRefund {
+        key: u64,
+        places: Vec<u32>,
+        amount: u64,
+    },
+    /// Records that the desk has paid a refund, whoever owed it.
+    SettleAtDesk {
+        refund: u32,
+        tender: Tender,
+        name: String,
+    },
     MoveOut(MovePlan),
     AbandonMove(MovePlan),
     RefundMove(MovePlan),
@@ -77,10 +89,14 @@ pub enum SellerAction {
         handover: Option<Handover>,
     },
     SetOwner(u64),
+    WaiveFees,
     /// Keeps the codes, unless it `recalls` the tickets.
     CorrectBuyer {
         address: String,
         recalls: bool,
     },
     Purchase(PurchaseStep),
+    /// The booking's user may send some of these too.
+    Order(OrderStep),
+    Season(SeasonStep),
 }

@@ -1,5 +1,7 @@
 //! Refunds by the organiser, and returns by customers under the refund policy of their booking.
 
+mod desk;
+mod lost;
 mod reports;
 
 use rowlock_proto::error_code::ErrorCode;
@@ -213,6 +215,7 @@ impl Model {
             ticket_types,
             access_code,
             desk: false,
+            season: None,
         };
         let exchange =
             Exchange { give: places.to_vec(), give_seats: Vec::new(), cart: empty, paid: None };

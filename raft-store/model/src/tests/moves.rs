@@ -4,7 +4,9 @@ use rowlock_core::payments::shares::{Share, Shares};
 use rowlock_proto::ids::BookingLocator;
 use rowlock_types::access::Correction;
 use rowlock_types::ledger::LedgerView;
-use rowlock_types::money::{ChargebackShift as RealShift, DeskPayment, DirectSale, RefundReport};
+use rowlock_types::money::{
+    ChargebackShift as RealShift, DeskPayment, DirectSale, LostRefund, RefundReport,
+};
 use rowlock_types::{Buyer, MoneyCommand, legacy, moves as real};
 
 use super::histories::Histories;
@@ -49,7 +51,7 @@ pub(super) fn bookings(model: &Model) -> impl Iterator<Item = (BookingNo, &Booki
     })
 }
 
-fn booking_at(model: &Model, (event_no, number): BookingNo) -> &Booking {
+pub(super) fn booking_at(model: &Model, (event_no, number): BookingNo) -> &Booking {
     &model.events[event_no].bookings[number as usize - 1]
 }
 
@@ -214,6 +216,14 @@ pub(super) fn command(
             let report = Box::new(RefundReport::new(refund, &name, is_failed));
             MoneyCommand::ReportRefund { booking, report }
         }
+        SellerAction::RecordRefund { key, places, amount } => {
+            let refund = Box::new(LostRefund { places, amount, reason: "restored".to_owned() });
+            return (key, CommandKind::Money(MoneyCommand::RecordRefund { booking, refund }));
+        }
+        SellerAction::SettleAtDesk { refund, tender, name } => {
+            let paid = Box::new(DeskPayment { tender: real_tender(tender), reference: name });
+            MoneyCommand::SettleAtDesk { booking, refund, paid }
+        }
         SellerAction::MoveOut(it) => MoneyCommand::MoveOut { booking, plan: real_plan(it) },
         SellerAction::AbandonMove(it) => MoneyCommand::AbandonMove { booking, plan: real_plan(it) },
         SellerAction::RefundMove(it) => MoneyCommand::RefundMove { booking, plan: real_plan(it) },
@@ -226,6 +236,11 @@ pub(super) fn command(
                 if recalls { Correction::RecallTickets } else { Correction::KeepCodes };
             let buyer = Box::new(real_buyer(address));
             return (0, CommandKind::CorrectBuyer { booking, buyer, correction });
+        }
+        SellerAction::Order(step) => return orders::command(harness, booking, step),
+        SellerAction::Season(step) => return orders::seasons::command(harness, booking, step),
+        SellerAction::WaiveFees => {
+            return (0, CommandKind::Terms(TermsCommand::WaiveFees { booking }));
         }
         SellerAction::Purchase(step) => return (0, purchases::command(booking, step)),
     };
@@ -273,8 +288,10 @@ pub(super) fn add_from_view(booking: &mut Booking, id: BookingId, view: LedgerVi
             false => assert_eq!(ledger.pending_refunds.insert(refund, reference), None),
         }
     }
-    ledger.payouts = view.payouts.iter().map(|it| it.refund).collect();
+    ledger.payouts = view.payouts.iter().map(|it| (it.refund, model_tender(it.tender))).collect();
     ledger.charged_for = view.charged_for.map(|it| booking_no(it.locator()));
+    ledger.order = view.combined.map(orders::from_order);
+    ledger.season = view.season.map(orders::seasons::from_date);
     ledger.held_by = view.held_by.map(|it| u64::try_from(it.0).unwrap());
     let payments = ledger.desk.iter_mut().map(|it| &mut it.2);
     for text in payments.chain(booking.refunds.iter_mut().map(|it| &mut it.2)) {
@@ -288,10 +305,17 @@ pub(super) fn add_from_view(booking: &mut Booking, id: BookingId, view: LedgerVi
 pub(super) fn compare_shares(model: &Model, state: &State) {
     let mut shares = Shares::default();
     (0..model.events.len()).for_each(|it| shares.add(state.whole_event(event_id(it)).unwrap()));
+
+    let is_of_order =
+        |share: &Share| booking_at(model, booking_no(share.to.locator())).ledger.order.is_some();
+    let (of_orders, of_moves): (Vec<Share>, Vec<Share>) =
+        shares.received.iter().copied().partition(is_of_order);
+    orders::compare_shares(model, &of_orders);
+
     let incoming = bookings(model).filter_map(|it| it.1.ledger.move_in.as_ref());
     let incoming = Vec::from_iter(incoming.filter(|it| it.plan.carried > 0));
-    assert_eq!(shares.received.len(), incoming.len());
-    for (share, known) in shares.received.iter().zip(incoming) {
+    assert_eq!(of_moves.len(), incoming.len());
+    for (share, known) in of_moves.iter().zip(incoming) {
         assert_eq!(
             (share.total, share.is_pending),
             (known.plan.carried, known.state == MoveState::Pending)
@@ -303,13 +327,14 @@ pub(super) fn compare_shares(model: &Model, state: &State) {
     compare_members(model, &shares);
 }
 
-/// Checks that each sold booking that a move has linked to another is listed, with its epoch and its pending change.
+/// Checks that each sold booking that is linked to another is listed, with its epoch and its pending change.
 fn compare_members(model: &Model, shares: &Shares) {
     let mut expected = Vec::new();
     for (number, booking) in bookings(model) {
         let Booking { ledger, purchase, .. } = booking;
         let has_moved_out = ledger.moves_out.iter().any(|known| known.state == MoveState::Done);
-        if booking.was_sold() && (ledger.move_in.is_some() || has_moved_out) {
+        let is_in_order = ledger.order.as_ref().is_some_and(|order| !order.parts().is_empty());
+        if booking.was_sold() && (ledger.move_in.is_some() || has_moved_out || is_in_order) {
             expected.push((number, purchase.epoch, purchase.pending.is_some()));
         }
     }

@@ -19,6 +19,11 @@ pub(super) enum Op {
     Seller(moves::Dice),
     Purchase(moves::Dice),
     RefundReport(moves::Dice),
+    LostRefund(moves::Dice),
+    Order(moves::Dice),
+    Season(moves::Dice),
+    WaiveFees(moves::Dice),
+    DeskRefund(moves::Dice),
     Consumer(ConsumerOp),
     Email(EmailRequest),
     Waitlist { event_no: usize, op: WaitlistOp },
@@ -93,6 +98,8 @@ pub(super) enum Actor {
 impl Actor {
     pub(super) fn user(self, booking: Option<&Booking>) -> u64 {
         match self {
+            // An imported booking belongs to its seller.
+            Self::Owner if booking.is_some_and(|booking| booking.user == IMPORTED) => 0,
             Self::Owner => booking.map_or(1, |booking| booking.user),
             Self::Stranger => 77,
             Self::Cluster => 0,
@@ -146,7 +153,16 @@ pub(super) fn access_code() -> impl Strategy<Value = String> {
 
 pub(super) fn seats_only_cart(seats: Vec<u32>) -> Cart {
     let (areas, ticket_types, access_code) = (Vec::new(), Vec::new(), String::new());
-    Cart { seats_only: true, seats, party: None, areas, ticket_types, access_code, desk: false }
+    Cart {
+        seats_only: true,
+        seats,
+        party: None,
+        areas,
+        ticket_types,
+        access_code,
+        desk: false,
+        season: None,
+    }
 }
 
 pub(super) fn cart() -> impl Strategy<Value = Cart> {
@@ -179,6 +195,7 @@ pub(super) fn cart() -> impl Strategy<Value = Cart> {
                         ticket_types: Vec::new(),
                         access_code,
                         desk,
+                        season: None,
                     };
                 Cart { ticket_types: types_for(cart.quantity()), ..cart }
             }),
@@ -375,6 +392,25 @@ pub(super) fn with_inserted(
         .prop_map(|(mut history, inserted)| {
             for (at, op) in inserted {
                 history.insert(at.index(history.len() + 1), (0, op));
+            }
+            history
+        })
+        .boxed()
+}
+
+/// Adds up to `count_max` of `op` after each step of a history, and cuts off a long history.
+pub(super) fn with_interleaved(
+    histories: impl Strategy<Value = Vec<(i64, Op)>> + 'static,
+    op: impl Strategy<Value = Op> + 'static,
+    count_max: usize,
+) -> BoxedStrategy<Vec<(i64, Op)>> {
+    let added = prop::collection::vec(prop::collection::vec(op, 0..=count_max), 80);
+    (histories, added)
+        .prop_map(|(steps, added)| {
+            let mut history = Vec::new();
+            for (step, ops) in steps.into_iter().zip(added) {
+                history.push(step);
+                history.extend(ops.into_iter().map(|op| (0, op)));
             }
             history
         })
