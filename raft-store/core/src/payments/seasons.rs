@@ -153,6 +153,7 @@ impl Context<'_> {
         id: BookingId,
         wanted: &[TypedPrice],
     ) -> Answer {
+        self.retire_for_terms();
         let booking = self.event.owned_booking(principal, id)?;
         check_seller(principal)?;
         let date = booking.season();
