@@ -14,7 +14,7 @@ use super::renewals::pay;
 use crate::cluster::Cluster;
 use crate::crash_points::CrashPoint;
 use crate::harness::{Server, cash};
-use crate::support::seasons::{DAY_MS, Season, in_days, renewal_tokens, subscriber};
+use crate::support::seasons::{DAY_MS, Season, dates, in_days, renewal_tokens, subscriber};
 
 fn seat(number: u32) -> Value {
     json!({"section": "BALCONY", "row": "A", "seatNumber": number.to_string()})
@@ -214,6 +214,59 @@ async fn subscriber_takes_no_other_seat_while_the_sale_is_paused() {
     http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat(3)]} => .code == "sale-paused");
     http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat(2)]} => 200);
     http!(server, "organiser" PATCH "{path}/renewal" {"places": [seat(3)]} => 200);
+}
+
+#[tokio::test]
+async fn subscriber_takes_no_standing_place_while_the_sale_is_paused() {
+    let server = &Server::new();
+    let venue = http!(server, "organiser" POST "/venues" with api_testing::bodies::venue_with_floor() => 201).id();
+    let season = Season::of(server, dates(server, &venue, 2).await, json!({})).await;
+    let (token, path) = offer_to_ann(&season, &[2, 3]).await;
+    let pit = json!({"section": "Pit"});
+    http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat(2), pit]} => 200);
+    http!(server, "organiser" PATCH ("/seasons/{}", season.id) {"paused": true} => 200);
+
+    http!(server, bearer(token) PATCH "{path}/renewal" {"places": [pit, pit]} => 409 "sale-paused");
+    http!(server, bearer(token) PATCH "{path}/renewal" {"places": [pit]} => 200);
+}
+
+#[tokio::test]
+async fn change_with_a_repeated_seat_or_too_many_places_is_refused() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (token, path) = offer_to_ann(&season, &[1, 2]).await;
+
+    let mut too_many = vec![seat(1); 101];
+    too_many.push(seat(2));
+    for places in [vec![seat(1), seat(1)], too_many] {
+        http!(server, bearer(token) PATCH "{path}/renewal" {"places": places} => 422 "invalid", .field == "places");
+    }
+    assert_eq!(season.states().await, ["RRAAA"; 3]);
+}
+
+/// Release 0.2.0 accepts an offer that repeats a seat.
+#[tokio::test]
+async fn offer_that_repeats_a_seat_holds_all_seats_that_it_names() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let mut seats = vec![1; 101];
+    seats.push(2);
+
+    offer_to_ann(&season, &seats).await;
+    assert_eq!(season.states().await, ["RRAAA"; 3]);
+}
+
+#[tokio::test]
+async fn p4_retry_of_a_season_deletion_succeeds() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    offer_to_ann(&season, &[1]).await;
+    let path = format!("/seasons/{}", season.id);
+
+    for _ in 0..2 {
+        http!(server, "organiser" DELETE "{path}" key "k1" => 204);
+    }
+    http!(server, "organiser" DELETE "{path}" key "k2" => 404 "season-not-found");
 }
 
 #[tokio::test]

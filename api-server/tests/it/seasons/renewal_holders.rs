@@ -230,3 +230,36 @@ async fn staff_correct_the_address_through_any_date_of_a_renewal() {
         http!(server, bearer(token) GET "{path}/season" => 401);
     }
 }
+
+#[tokio::test]
+async fn reminders_to_one_subscriber_share_the_daily_limit_of_the_booking() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (token, path) = offer_to_ann(&season).await;
+    let reminders = format!("/seasons/{}/reminders", season.id);
+    let lead = booking_of_token(&token).unwrap().to_string();
+
+    for _ in 0..5 {
+        http!(server, "organiser" POST "{reminders}" {"bookingId": lead} => 202);
+    }
+    http!(server, "organiser" POST "{reminders}" {"bookingId": lead}
+        => 429 "rate-limited", .violatedPolicies[0] == "booking-emails");
+    http!(server, "organiser" POST "{path}/resend" => 429 "rate-limited");
+}
+
+#[tokio::test]
+async fn reminders_to_all_subscribers_have_a_daily_limit_that_retries_do_not_use_up() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    offer_to_ann(&season).await;
+    let reminders = format!("/seasons/{}/reminders", season.id);
+
+    for _ in 0..2 {
+        http!(server, "organiser" POST "{reminders}" key "k1" with json!({}) => 202);
+    }
+    for _ in 0..4 {
+        http!(server, "organiser" POST "{reminders}" with json!({}) => 202);
+    }
+    http!(server, "organiser" POST "{reminders}" with json!({})
+        => 429 "rate-limited", .violatedPolicies[0] == "season-reminders");
+}
