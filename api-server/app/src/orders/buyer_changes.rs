@@ -21,6 +21,7 @@ use super::buyer_details::{check_subscriber_stays, of_account, require_email, se
 use super::buyer_notices::{Changed, ChangedDate};
 use super::corrections::Choice;
 use super::pending_changes::{self, current_purchase, decision};
+use super::personal_data::forget_replaced_offers;
 use crate::access::order::OrderAccess;
 use crate::access::{Permission, find, purchases};
 use crate::app::{App, Call};
@@ -128,7 +129,8 @@ async fn change_through_root(
     pending_changes::carry_out(app, purchase.root().id, begins, key).await
 }
 
-/// Checks all parts, and drops the queued emails of a buyer who is erased. `is_first` is true once for each request.
+/// Checks all parts, and erases what a repeat could not find after the change: the queued emails of a buyer who is erased,
+/// and the offers that a season ticket has replaced. `is_first` is true once for each request.
 async fn prepare(call: &Call, parts: &[BuyerChange], is_first: bool) -> Result<(), Problem> {
     for part in parts {
         match &part.buyer {
@@ -143,10 +145,21 @@ async fn prepare(call: &Call, parts: &[BuyerChange], is_first: bool) -> Result<(
         }
     }
 
-    match parts.iter().rfind(|part| is_first && sends_tickets(part)) {
-        Some(part) => Box::pin(count_email(&call.app, part)).await,
-        None => Ok(()),
+    if let Some(part) = parts.iter().rfind(|part| is_first && sends_tickets(part)) {
+        Box::pin(count_email(&call.app, part)).await?;
     }
+
+    for part in parts {
+        if !keeps_name_and_email(part) {
+            Box::pin(forget_replaced_offers(&call.app, &part.before)).await?;
+        }
+    }
+    Ok(())
+}
+
+fn keeps_name_and_email(part: &BuyerChange) -> bool {
+    let buyers = part.before.extras.buyer.as_deref().zip(part.buyer.as_ref());
+    buyers.is_some_and(|(old, new)| old.name == new.name && old.email == new.email)
 }
 
 /// A request that changes bookings one by one, and those that it has changed so far.

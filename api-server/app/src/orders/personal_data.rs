@@ -18,6 +18,7 @@ use rowlock_facts::job_consumers::BUYER_EXPIRY;
 use tokio_util::sync::CancellationToken;
 
 use super::pending_changes::{self, current_purchase};
+use super::renewals::replaced_offers;
 use crate::app::duties::{Duties, Duty};
 use crate::app::supervisor::supervise;
 use crate::app::{App, job_leases};
@@ -45,6 +46,8 @@ enum Erasure {
     WithAccount,
     /// The daily run repeats what is left. A pending change would take each old event out of the archive.
     Expired,
+    /// The buyer of the order that has replaced this offer is about to change. A repeat of that request erases what is left.
+    Replaced,
 }
 
 /// Erases a purchase's buyer, and returns the bookings that had them.
@@ -71,6 +74,19 @@ async fn forget_buyer(
         purchase::apply(app, purchase.forget_buyer(), key).await.check()?;
     }
     Ok(bookings)
+}
+
+/// Erases the buyers of the ended renewals that `root` has replaced. Call it before the name or address of `root` changes.
+pub(super) async fn forget_replaced_offers(app: &App, root: &StoredOrder) -> Result<(), Problem> {
+    // The oldest goes first, since a repeat may find it only through a later one.
+    let mut offers = Box::pin(replaced_offers::find(app, root)).await?;
+    offers.sort_by_key(|offer| (offer.created_ms, offer.id.locator().seq()));
+
+    for offer in offers {
+        let purchase = Box::pin(current_purchase(app, offer)).await?;
+        Box::pin(forget_buyer(app, &purchase, Erasure::Replaced)).await?;
+    }
+    Ok(())
 }
 
 /// Deletes the list of an address that no booking has any more. A failure is only logged: the list has just a hash of
@@ -120,6 +136,10 @@ pub(crate) async fn delete_buyers_of_account(app: &App, user: UserId) -> Result<
         addresses.extend(buyer_email(&order).map(str::to_owned));
         if holds::is_open_renewal(&order) {
             Box::pin(end_renewal(app, &order)).await?;
+        }
+        // The offers to the verified address are all listed.
+        if buyer_email(&order) != email.as_deref() {
+            Box::pin(forget_replaced_offers(app, &order)).await?;
         }
         if !erased.contains(&order.id) {
             let purchase = Box::pin(current_purchase(app, order)).await?;

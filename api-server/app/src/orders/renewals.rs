@@ -15,6 +15,7 @@ pub mod details;
 mod next_date;
 mod other_tickets;
 pub mod reminders;
+pub(super) mod replaced_offers;
 mod season_end;
 mod standing;
 pub mod upkeep;

@@ -176,7 +176,7 @@ async fn orders_by_id(
 /// A season ticket has every date that was still to come at its sale, so it has the latest. The one before that, and the
 /// one that was meant to be last, find those who bought before a past date was postponed. Unpaid renewals may have only
 /// their first date.
-fn dates_to_read(season: &Season) -> Vec<&Event> {
+pub(crate) fn dates_to_read(season: &Season) -> Vec<&Event> {
     let all = || season.dates.iter().map(Arc::as_ref);
     let mut played: Vec<&Event> =
         all().filter(|date| date.state != EventState::Cancelled).collect();
@@ -282,36 +282,67 @@ fn person_of(holder: &Buyer) -> &str {
     if holder.email.is_empty() { &holder.name } else { &holder.email }
 }
 
-/// Drops a declined or lapsed renewal if its subscriber has one of its seats again, or has got as many places since it
-/// ended. One list may offer a person several season tickets, which have one deadline and different places.
+const fn has_ended_unpaid(row: &Subscription) -> bool {
+    matches!(row.status, SubscriptionStatus::Declined | SubscriptionStatus::Lapsed)
+}
+
+/// True if the subscriber of an ended renewal has one of its seats again, or has got as many places since it ended. One
+/// list may offer a person several season tickets, which have one deadline and different places.
+fn replaces(new: &Subscription, old: &Subscription) -> bool {
+    let is_shared =
+        |place: &SeatLabel| old.places.iter().any(|other| names_of(other) == names_of(place));
+    let shares_seat = new.places.iter().any(|it| !it.seat_number.is_empty() && is_shared(it));
+    let is_instead = new.created_ms >= old.earliest_end_ms
+        && new.places.len() >= old.places.len()
+        && may_be_same_name(&new.holder.name, &old.holder.name)
+        && (new.expires_ms != old.expires_ms || new.places.iter().any(is_shared));
+    (new.created_ms, new.position) > (old.created_ms, old.position) && (shares_seat || is_instead)
+}
+
+/// Drops the declined and lapsed renewals that were replaced, and those whose buyer is erased, which may have been.
 fn drop_replaced_offers(rows: &mut Vec<Subscription>) {
+    rows.retain(|row| !has_ended_unpaid(row) || row.holder != Buyer::default());
+
     let mut by_person = BTreeMap::<&str, Vec<&Subscription>>::new();
     for row in rows.iter().filter(|row| !person_of(&row.holder).is_empty()) {
         by_person.entry(person_of(&row.holder)).or_default().push(row);
     }
 
-    let replaces = |new: &Subscription, old: &Subscription| {
-        let is_shared =
-            |place: &SeatLabel| old.places.iter().any(|other| names_of(other) == names_of(place));
-        let shares_seat = new.places.iter().any(|it| !it.seat_number.is_empty() && is_shared(it));
-        let is_instead = new.created_ms >= old.earliest_end_ms
-            && new.places.len() >= old.places.len()
-            && may_be_same_name(&new.holder.name, &old.holder.name)
-            && (new.expires_ms != old.expires_ms || new.places.iter().any(is_shared));
-        (new.created_ms, new.position) > (old.created_ms, old.position)
-            && (shares_seat || is_instead)
-    };
     let mut replaced = BTreeSet::new();
     for own in by_person.values() {
         for old in own {
-            let is_over =
-                matches!(old.status, SubscriptionStatus::Declined | SubscriptionStatus::Lapsed);
-            if is_over && own.iter().any(|new| replaces(new, old)) {
+            if has_ended_unpaid(old) && own.iter().any(|new| replaces(new, old)) {
                 replaced.insert(old.root);
             }
         }
     }
     rows.retain(|row| !replaced.contains(&row.root));
+}
+
+/// Returns those of a subscriber's `offers` that `root` has replaced, directly or through another of them.
+pub(crate) async fn replaced_by(
+    app: &App,
+    season: &Season,
+    root: &StoredOrder,
+    offers: &[StoredOrder],
+) -> Result<BTreeSet<BookingId>, Error> {
+    let labels = Box::pin(Labels::read(app, season)).await?;
+    let mut ended = Vec::new();
+    for lead in offers {
+        ended.push(Box::pin(describe(app, (season, &labels), lead, None)).await?);
+    }
+    ended.retain(has_ended_unpaid);
+
+    let mut replaced = BTreeSet::new();
+    let mut to_visit = vec![Box::pin(describe(app, (season, &labels), root, None)).await?];
+    while let Some(new) = to_visit.pop() {
+        for old in &ended {
+            if replaces(&new, old) && replaced.insert(old.root) {
+                to_visit.push(old.clone());
+            }
+        }
+    }
+    Ok(replaced)
 }
 
 fn flag_double_claims(rows: &mut [Subscription]) {
