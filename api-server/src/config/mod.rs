@@ -291,7 +291,8 @@ pub struct Config {
     #[arg(long, env = "ROWLOCK_API_ORGANISER_EMAILS_PER_DAY",
         default_value_t = EmailLimits::DEFAULT.seller_emails, value_parser = parse_limit::<0>)]
     pub organiser_emails_per_day: u32,
-    /// Most different messages a day to the ticket holders of one event, or `none` for no limit.
+    /// Most different messages a day to the ticket holders of one event, and most reminders to all subscribers of one
+    /// season, or `none` for no limit.
     #[arg(long, env = "ROWLOCK_API_EVENT_MESSAGES_PER_DAY",
         default_value_t = EmailLimits::DEFAULT.event_messages, value_parser = parse_limit::<0>)]
     pub event_messages_per_day: u32,
@@ -299,7 +300,7 @@ pub struct Config {
     #[arg(long, env = "ROWLOCK_API_ORGANISER_MESSAGES_PER_DAY",
         default_value_t = EmailLimits::DEFAULT.seller_messages, value_parser = parse_limit::<0>)]
     pub organiser_messages_per_day: u32,
-    /// Most times a day that staff may send one booking's tickets again, or `none` for no limit.
+    /// Most times a day that staff may send one booking's tickets or renewal again, or `none` for no limit.
     #[arg(long, env = "ROWLOCK_API_BOOKING_EMAILS_PER_DAY",
         default_value_t = EmailLimits::DEFAULT.booking_emails, value_parser = parse_limit::<0>)]
     pub booking_emails_per_day: u32,

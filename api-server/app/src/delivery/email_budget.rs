@@ -21,7 +21,7 @@ use sha2::{Digest as _, Sha256};
 /// The daily limits. `u32::MAX` stands for none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EmailLimits {
-    /// Limits of different texts.
+    /// Limits of different texts. The first also limits the reminders to all subscribers of a season.
     pub event_messages: u32,
     pub seller_messages: u32,
     /// Limits of one booking. They are separate, so that an address can be corrected after many emails to the wrong one.
@@ -47,6 +47,8 @@ pub enum BookingEmail {
     Resent,
     NewAddress,
 }
+
+const BOOKING_EMAILS: (&str, &str) = ("booking-emails", "emails for a booking");
 
 /// One of a seller's budgets, and a charge to it.
 struct Cost {
@@ -120,9 +122,7 @@ impl EmailBudget {
         kind: BookingEmail,
     ) -> Result<(), Problem> {
         let (policy, limit) = match kind {
-            BookingEmail::Resent => {
-                (("booking-emails", "emails for a booking"), self.limits.booking_emails)
-            }
+            BookingEmail::Resent => (BOOKING_EMAILS, self.limits.booking_emails),
             BookingEmail::NewAddress => (
                 ("booking-addresses", "new addresses for a booking"),
                 self.limits.booking_addresses,
@@ -131,6 +131,32 @@ impl EmailBudget {
         let item = rand::random::<[u8; 8]>();
         let cost = Cost::new(policy, (&booking.to_bytes(), &item), 1, limit);
         self.spend(inventory, event, &[cost, self.emails(&item, 1)]).await
+    }
+
+    /// Charges for a reminder to one subscriber. The queue charges the seller's emails when it sends it.
+    pub(crate) async fn spend_on_reminder(
+        &self,
+        inventory: &Client,
+        event: &Event,
+        lead: BookingId,
+    ) -> Result<(), Problem> {
+        let item = rand::random::<[u8; 8]>();
+        let limit = self.limits.booking_emails;
+        let cost = Cost::new(BOOKING_EMAILS, (&lead.to_bytes(), &item), 1, limit);
+        self.spend(inventory, event, &[cost]).await
+    }
+
+    /// Like [`Self::spend_on_reminder`], for all subscribers of a season. `event` is any of its dates.
+    pub(crate) async fn spend_on_season_reminder(
+        &self,
+        inventory: &Client,
+        event: &Event,
+        season: &str,
+    ) -> Result<(), Problem> {
+        let policy = ("season-reminders", "reminders to all subscribers of a season");
+        let item = rand::random::<[u8; 8]>();
+        let cost = Cost::new(policy, (season.as_bytes(), &item), 1, self.limits.event_messages);
+        self.spend(inventory, event, &[cost]).await
     }
 
     /// Charges for the email with this key, or returns false if it has to wait.

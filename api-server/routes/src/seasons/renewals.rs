@@ -113,10 +113,12 @@ pub(crate) async fn extend(
 /// Remind subscribers.
 ///
 /// Emails the offer again, as a reminder: for one open renewal, or for all. The emails count against the organisation's budget.
+/// By default, one subscriber can be reminded five times a day, and so can all at once.
 #[utoipa::path(post, path = "/seasons/{seasonId}/reminders", tag = "bookings", request_body = NewReminders,
     responses((status = 202, description = "The reminders are queued"),
         (status = 404, description = "booking-not-found, season-not-found"),
-        (status = 409, description = "booking-expired, booking-state-conflict")))]
+        (status = 409, description = "booking-expired, booking-state-conflict"),
+        (status = 429, description = "rate-limited: today's budget of the booking or the season is used up")))]
 pub(crate) async fn remind(
     call: Call,
     season: Answered<Season>,

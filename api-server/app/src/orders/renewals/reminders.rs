@@ -75,6 +75,9 @@ pub async fn send(call: &Call, season: &Season, new: NewReminders) -> Result<(),
             return Err(Problem::new(ErrorCode::BookingExpired, "the season has no open renewals"));
         }
         require_mailer(app)?;
+        app.email_budget
+            .spend_on_season_reminder(&app.inventory, season.next(), &season.id)
+            .await?;
         return renewals::queue_for_all(app, season, news).await;
     };
 
@@ -95,6 +98,7 @@ pub async fn send(call: &Call, season: &Season, new: NewReminders) -> Result<(),
         return Err(conflict("the subscriber has no email address; add one to remind them"));
     }
     require_mailer(app)?;
+    app.email_budget.spend_on_reminder(&app.inventory, season.next(), lead.id).await?;
     renewals::queue(app, &lead, news).await
 }
 
