@@ -107,6 +107,15 @@ const fn place_count(terms: &RenewalTerms) -> usize {
     terms.seats.len() + terms.standing.len()
 }
 
+/// True if `new` has a seat that `old` lacks, or more standing places in an area.
+fn gains_place(old: &RenewalTerms, new: &RenewalTerms) -> bool {
+    let count = |areas: &[u32], area: u32| areas.iter().filter(|&&it| it == area).count();
+    let gains_seat = new.seats.iter().any(|seat| !old.seats.contains(seat));
+    let gains_standing =
+        new.standing.iter().any(|&area| count(&new.standing, area) > count(&old.standing, area));
+    gains_seat || gains_standing
+}
+
 impl RenewalChange {
     /// Returns the only change that a subscriber may make.
     pub const fn of_places(places: Vec<SubscribedPlace>) -> Self {
@@ -201,9 +210,9 @@ fn check_own_change(
         return Err(Problem::new(ErrorCode::NotAllowed, detail));
     }
 
-    // While the sale is stopped, a free seat may be that of a subscriber who has yet to get an offer.
+    // While the sale is stopped, a free place may be that of a subscriber who has yet to get an offer.
     let is_stopped = matches!(season.status(), SeasonStatus::Paused | SeasonStatus::Interrupted);
-    if is_stopped && new.seats.iter().any(|seat| !old.seats.contains(seat)) {
+    if is_stopped && gains_place(old, new) {
         let detail =
             "while the season's sale is paused, only the box office can give you other seats";
         return Err(Problem::new(ErrorCode::SalePaused, detail));
@@ -218,12 +227,7 @@ async fn check_sellers(
     old: &RenewalTerms,
     new: &RenewalTerms,
 ) -> Result<(), Problem> {
-    let count = |areas: &[u32], area: u32| areas.iter().filter(|&&it| it == area).count();
-    let gains_seat = new.seats.iter().any(|seat| !old.seats.contains(seat));
-    let gains_standing =
-        new.standing.iter().any(|&area| count(&new.standing, area) > count(&old.standing, area));
-
-    if gains_seat || gains_standing {
+    if gains_place(old, new) {
         for date in Vec::from_iter(season.remaining()) {
             sold_by::require_open_to(&call.app, &call.caller, date.id).await?;
         }
