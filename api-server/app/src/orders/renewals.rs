@@ -174,11 +174,15 @@ struct Renewal {
     obstacle: Option<Problem>,
 }
 
+/// Merges repeated seats, and has one area for each standing place.
 fn cart_of(layout: &Layout, places: &[SubscribedPlace]) -> Result<Cart, Problem> {
     let (mut cart, mut seats) = (Cart::default(), BTreeMap::new());
-    for SubscribedPlace { section, row, seat_number, ticket_type } in
-        places.iter().take(SEATS_MAX + 1)
-    {
+    for SubscribedPlace { section, row, seat_number, ticket_type } in places {
+        // One place too many is enough for the refusal.
+        if seats.len() + cart.areas.len() > SEATS_MAX {
+            break;
+        }
+
         let unknown = || {
             Problem::new(
                 ErrorCode::SeatUnknown,

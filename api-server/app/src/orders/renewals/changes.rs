@@ -17,7 +17,7 @@ use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
 use futures_util::{StreamExt as _, stream};
 use rowlock_client::Answered;
-use rowlock_client::types::{BookingState, SeatState};
+use rowlock_client::types::{BookingState, Cart, SeatState};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::shard::hash64;
 use rowlock_proto::version::ClusterVersion;
@@ -33,8 +33,10 @@ use crate::access::order::OrderAccess;
 use crate::access::{Permission, sold_by};
 use crate::app::{App, Call};
 use crate::fields::parse_time;
+use crate::layout::Layout;
 use crate::notify::renewals::{self, News};
 use crate::orders::season_sales;
+use crate::places::SEATS_MAX;
 use crate::seasons::holds::{self, SeasonTicket};
 use crate::seasons::renewal_terms::{Exceptions, OwnPrices, RenewalTerms};
 use crate::seasons::stock::{Plans, seats_by_date};
@@ -107,6 +109,18 @@ const fn place_count(terms: &RenewalTerms) -> usize {
     terms.seats.len() + terms.standing.len()
 }
 
+/// Refuses the repeated seats that an offer merges, since the renewal would lose a place for each.
+fn exact_cart_of(layout: &Layout, places: &[SubscribedPlace]) -> Result<Cart, Problem> {
+    if places.len() > SEATS_MAX {
+        return Err(Problem::field("places", format!("must have at most {SEATS_MAX} items")));
+    }
+    let cart = cart_of(layout, places)?;
+    if cart.seats.len() + cart.areas.len() < places.len() {
+        return Err(Problem::field("places", "must name each seat only once"));
+    }
+    Ok(cart)
+}
+
 /// True if `new` has a seat that `old` lacks, or more standing places in an area.
 fn gains_place(old: &RenewalTerms, new: &RenewalTerms) -> bool {
     let count = |areas: &[u32], area: u32| areas.iter().filter(|&&it| it == area).count();
@@ -136,7 +150,7 @@ impl RenewalChange {
     ) -> Result<RenewalTerms, Problem> {
         let mut new = old.clone();
         if let Some(places) = &self.places {
-            let cart = cart_of(&plans.next, places)?;
+            let cart = exact_cart_of(&plans.next, places)?;
             let record = season_sales::record_of(season, &cart)?;
 
             let mut named = season_sales::unchecked_types_of(&cart);
