@@ -54,7 +54,10 @@ async fn release(Call { app, request, .. }: &Call, hold: BookingId) -> Result<()
 
 /// Withdraws the season's renewals and other holds, and gives its kept seats to the sale of single tickets.
 pub async fn delete(call: &Call, season: &Season) -> Result<(), Problem> {
+    // Each step can be repeated, and must be: the organiser may have resumed the sale since an attempt that failed.
+    let call = &Call { app: call.app.without_record_unless_replay(), ..call.clone() };
     let Call { app, caller, request } = call;
+
     let holds = unpaid_holds(app, season).await?;
     let pause = Patch::default().set_flag(key::PAUSED, true);
     app.set_attributes(SeasonRecord::of(&season.id), pause, caller.user, request.step_key())

@@ -33,7 +33,7 @@ endpoints! {
     list: Viewer, AnyKey, NoBody, Safe;
     get: Viewer, AnyKey, NoBody, Safe;
     update: SeasonManager, Scope(EventsEdit), KiB(64), Keyed;
-    delete: SeasonManager, Scope(EventsEdit), NoBody, Keyed, on_repeat: ByHandler;
+    delete: SeasonManager, Scope(EventsEdit), NoBody, Keyed;
     seats: Viewer, AnyKey, NoBody, Safe;
 }
 
