@@ -38,7 +38,7 @@ use rowlock_client::types::{Event, EventId, VenueId};
 use rowlock_client::{Client, Error};
 use rowlock_location::Location;
 use rowlock_proto::{SeatMapHash, Slot, UserId};
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 
 use self::change_backlog::ChangeBacklog;
@@ -95,6 +95,8 @@ const EMAIL_RETRIES_MAX: u32 = 4_096;
 const UNSIGNED_WEBHOOKS_MAX: usize = 4;
 /// Maximum number of imported files that are parsed at once.
 const IMPORTS_MAX: usize = 2;
+/// Maximum number of requests that work on an uploaded seating plan at once.
+pub const PLAN_REQUESTS_MAX: usize = 4;
 
 /// Default limit of places that guests hold for one event from one IP address. It allows the largest possible order.
 pub const GUEST_PLACES_DEFAULT: u32 = 100;
@@ -254,6 +256,7 @@ pub struct Parts {
     pub searches: Arc<Semaphore>,
     /// Permits to parse an imported file, which takes memory in proportion to its size.
     imports: Arc<Semaphore>,
+    plan_requests: Arc<Semaphore>,
     /// One permit for each core, to render a document or to compress an answer.
     renderers: Arc<Semaphore>,
     pub tokens: Tokens,
@@ -333,6 +336,12 @@ impl App {
         parse: impl FnOnce() -> Result<T, Problem> + Send + 'static,
     ) -> Result<T, Problem> {
         run_blocking(&self.imports, parse).await?
+    }
+
+    /// Waits for a permit to work on an uploaded seating plan. A few kilobytes can describe a plan of many megabytes, so
+    /// take it before the plan is parsed, and keep it until the response is built.
+    pub async fn acquire_plan_permit(&self) -> Result<OwnedSemaphorePermit, Problem> {
+        Arc::clone(&self.plan_requests).acquire_owned().await.map_err(|_| Problem::internal())
     }
 
     /// Makes a document in the current language, on a blocking thread. On the threads that serve requests, a few
@@ -432,6 +441,7 @@ impl App {
             pictures: Pictures::new(options.pictures),
             link_prefix: options.link_prefix,
             imports: Arc::new(Semaphore::new(IMPORTS_MAX)),
+            plan_requests: Arc::new(Semaphore::new(PLAN_REQUESTS_MAX)),
             email_permits: Arc::new(Semaphore::new(EMAILS_MAX as usize)),
             email_retry_permits: Semaphore::new(EMAIL_RETRIES_MAX as usize),
             unsigned_webhook_permits: Semaphore::new(UNSIGNED_WEBHOOKS_MAX),

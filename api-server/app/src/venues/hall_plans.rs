@@ -29,6 +29,8 @@ use crate::layout::{Layout, encode_map};
 
 /// Dates that one request changes, so that it ends in time and callers can show progress.
 const DATES_PER_REQUEST_MAX: usize = 20;
+/// Seats in the plans of those dates, all of which are in memory until they are sent.
+const SEATS_PER_REQUEST_MAX: usize = 500_000;
 
 #[derive(Debug)]
 pub enum DateOutcome<T> {
@@ -52,7 +54,7 @@ pub struct HallPreview<T> {
     pub notes: Vec<String>,
     /// In order of time.
     pub dates: Vec<(Event, DateOutcome<T>)>,
-    /// The changes of the first pending dates.
+    /// The changes of the first pending dates. A preview has none.
     next: Vec<PlanPreview>,
 }
 
@@ -95,10 +97,12 @@ async fn coming_dates(call: &Call, hall: &VenueEntry) -> Result<Vec<Event>, Prob
     Ok(dates)
 }
 
+/// Checks all coming dates, and keeps the changes of at most `next_max`.
 async fn survey<T: Send>(
     call: &Call,
     hall: &VenueEntry,
     edit: &Arc<Edit>,
+    next_max: usize,
     describe: fn(Preview) -> T,
 ) -> Result<HallPreview<T>, Problem> {
     let app = &call.app;
@@ -149,7 +153,7 @@ async fn survey<T: Send>(
                 let not_kept = Box::pin(seats_not_kept(app, &plan)).await?;
                 let current = Arc::clone(&comparison.current);
                 let preview = Preview { current, plan, notes: Vec::new(), not_kept };
-                outcome_of(preview, &mut next, describe)
+                outcome_of(preview, &mut next, next_max, describe)
             }
         };
         dates.push((event, outcome));
@@ -164,6 +168,7 @@ async fn survey<T: Send>(
 fn outcome_of<T>(
     preview: Preview,
     next: &mut Vec<PlanPreview>,
+    next_max: usize,
     describe: fn(Preview) -> T,
 ) -> DateOutcome<T> {
     let Preview { current, plan, .. } = &preview;
@@ -177,7 +182,7 @@ fn outcome_of<T>(
         Err(problem) if problem.code() == ErrorCode::EventStateConflict => DateOutcome::Closed,
         Err(problem) => DateOutcome::Refused(problem, Some(describe(preview))),
         Ok(()) => {
-            if next.len() < DATES_PER_REQUEST_MAX {
+            if next.len() < next_max {
                 next.push(plan.clone());
             }
             DateOutcome::Pending(describe(preview))
@@ -193,7 +198,7 @@ pub async fn preview<T: Send>(
     describe: fn(Preview) -> T,
 ) -> Result<HallPreview<T>, Problem> {
     let edit = Arc::new(edited.parse(&call.app).await?);
-    Box::pin(survey(call, hall, &edit, describe)).await
+    Box::pin(survey(call, hall, &edit, 0, describe)).await
 }
 
 /// A change of the hall that is under way.
@@ -249,6 +254,11 @@ impl NextChange {
     }
 }
 
+/// Returns the number of dates that one request gives a plan with this many seats.
+pub fn dates_per_request(seat_count: usize) -> usize {
+    (SEATS_PER_REQUEST_MAX / seat_count.max(1)).clamp(1, DATES_PER_REQUEST_MAX)
+}
+
 /// Changes the next dates, and after the last one the hall. Returns the number of dates that remain.
 pub async fn change(
     call: &Call,
@@ -258,7 +268,8 @@ pub async fn change(
     let Call { app, caller, request } = call;
     let Answered { value: hall, at } = hall;
     let edit = Arc::new(edited.parse(app).await?);
-    let found = Box::pin(survey(call, &hall, &edit, drop)).await;
+    let next_max = dates_per_request(edit.plan.map.seat_count());
+    let found = Box::pin(survey(call, &hall, &edit, next_max, drop)).await;
     if app.is_replay() {
         return match found {
             Ok(found) => Ok(Answered { value: found.count_remaining(), at }),

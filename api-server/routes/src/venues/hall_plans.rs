@@ -125,8 +125,9 @@ impl HallChangeView {
 /// Each event changes as with `PUT /events/{eventId}/seat-map`, and events that you create later get the new plan. Events
 /// with a plan of their own stay as they are. If one event would be refused, none changes, and `conflictingEventId` names it.
 ///
-/// One request changes up to 20 events, and the venue after the last. Repeat it until `remaining` is 0. A repeat also
-/// finishes a change that was interrupted. Needs cluster version 3 if there are coming events.
+/// One request changes up to 20 events, or fewer if the plan has over 25,000 seats, and the venue after the last. Repeat it
+/// until `remaining` is 0. A repeat also finishes a change that was interrupted. Needs cluster version 3 if there are coming
+/// events.
 #[utoipa::path(put, path = "/venues/{venueId}/seat-map", tag = "venues", request_body = EditedPlan,
     params(("dryRun" = Option<bool>, Query, description = "true: only report what would change, and what prevents it")),
     responses((status = 200, description = "The progress, or with `dryRun` the preview", body = HallChangeView),
@@ -139,7 +140,9 @@ pub(crate) async fn change(
     query: Query,
     body: Json<EditedPlan>,
 ) -> Result<Response, Problem> {
-    if query.flag("dryRun")? {
+    let dry_run = query.flag("dryRun")?;
+    let _permit = call.app.acquire_plan_permit().await?;
+    if dry_run {
         let describe = |it: Preview| PreviewView::of(it, AFFECTED_PER_DATE_MAX);
         let found =
             Box::pin(hall_plans::preview(&call, &venue.value, body.value, describe)).await?;

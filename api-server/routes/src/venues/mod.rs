@@ -95,13 +95,19 @@ pub(crate) async fn create(call: Call, query: Query, body: Upload) -> Result<Res
     let options =
         CreationOptions { dry_run: query.flag("dryRun")?, is_verbatim: query.flag("verbatim")? };
     let body = body.json::<NewVenue>().await?;
+    let permit = call.app.acquire_plan_permit().await?;
     match venues::create(&call, body.value, body.fingerprint, options).await? {
         Creation::Created(created) => {
             let view = VenueView::of(&call.app, &created.value);
             Ok(reply::json_at(StatusCode::CREATED, created.at, &view))
         }
         Creation::DryRun(read) => {
-            let preview = tokio::task::spawn_blocking(move || seating_plans::preview(*read)).await;
+            let serialise = move || {
+                // The work goes on if the client leaves, so the permit must stay with it.
+                let _permit = permit;
+                seating_plans::preview(*read)
+            };
+            let preview = tokio::task::spawn_blocking(serialise).await;
             let preview = preview.map_err(|_| Problem::internal())?.map_err(|error| {
                 tracing::error!(%error, "failed to serialise a seating plan's preview");
                 Problem::internal()

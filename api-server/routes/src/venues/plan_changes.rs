@@ -184,6 +184,7 @@ pub(crate) async fn change(
 ) -> Result<Response, Problem> {
     let dry_run = query.flag("dryRun")?;
     let edited = body.value;
+    let _permit = call.app.acquire_plan_permit().await?;
     if dry_run {
         let preview = plan_changes::preview(&call.app, &event.value, edited).await?;
         return Ok(reply::json_at(

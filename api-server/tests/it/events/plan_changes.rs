@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use api_app::app::PLAN_REQUESTS_MAX;
+use api_app::venues::hall_plans::dates_per_request;
 use serde_json::{Value, json};
 
 use crate::harness::{Server, venue_with_floor};
@@ -299,6 +301,46 @@ async fn dates_follow_a_second_change_of_their_hall_that_brings_a_seat_back() {
         http!(server, anyone GET "/venues/{hall}" => .capacity == seats);
         http!(server, "organiser" GET ("/events/{}", dates[1]) => .totalSeats == seats, .availableSeats == seats);
     }
+}
+
+#[test]
+fn larger_plan_changes_fewer_dates_in_one_request() {
+    assert_eq!([0, 25_000, 190_000, 600_000].map(dates_per_request), [20, 20, 2, 1]);
+}
+
+#[tokio::test]
+async fn uploaded_plan_waits_while_the_server_works_on_too_many_others() {
+    let (server, event) = Server::with_event().await;
+    let hall = http!(server, anyone GET "/events/{event}").text_at("/venue/id").to_owned();
+    let mut permits = Vec::new();
+    for _ in 0..PLAN_REQUESTS_MAX {
+        permits.push(server.app.acquire_plan_permit().await.unwrap());
+    }
+
+    let mut of_hall = Box::pin(async {
+        http!(server, "organiser" PUT "/venues/{hall}/seat-map?dryRun=true" with plan("AA", "1,4") => 200);
+    });
+    let mut of_event = Box::pin(async {
+        http!(server, "organiser" PUT "/events/{event}/seat-map?dryRun=true" with plan("AA", "1,4") => 200);
+    });
+    let mut of_new_hall = Box::pin(async {
+        http!(server, "organiser" POST "/venues?dryRun=true" with venue_with_floor() => 200);
+    });
+    let other_requests = Box::pin(async {
+        for _ in 0..100 {
+            http!(server, "organiser" GET "/events/{event}/bookings" => 200);
+            tokio::task::yield_now().await;
+        }
+    });
+    tokio::select! {
+        () = &mut of_hall => panic!("the hall's preview took no permit"),
+        () = &mut of_event => panic!("the event's preview took no permit"),
+        () = &mut of_new_hall => panic!("the new hall's preview took no permit"),
+        () = other_requests => {}
+    }
+
+    drop(permits);
+    tokio::join!(of_hall, of_event, of_new_hall);
 }
 
 #[tokio::test]
