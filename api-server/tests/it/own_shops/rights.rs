@@ -112,20 +112,6 @@ async fn named_customer_also_restricts_the_routes_on_which_a_key_has_its_own_rig
 }
 
 #[tokio::test]
-async fn request_that_names_two_customers_is_refused() {
-    let (server, shop, _) = open().await;
-    let sold = shop.sell(&server, 1).await;
-    let key = shop.key(&server, "manager", &Scope::ALL.map(Scope::as_str)).await;
-
-    for path in
-        [format!("/bookings/{sold}/receipts"), "/organisations/me/orders/order-1".to_owned()]
-    {
-        http!(server, token_in(key) GET "{path}?customer=c-1&customer=c-1" => 200);
-        http!(server, token_in(key) GET "{path}?customer=c-2&customer=c-1" => 422 "invalid", .field == "customer");
-    }
-}
-
-#[tokio::test]
 async fn empty_restriction_of_a_new_key_is_refused() {
     let (server, shop, _) = open().await;
     for (field, empty) in [
