@@ -1,6 +1,6 @@
 # Thin: each target is a few commands that also work without make.
 
-.PHONY: up build test tidy lint test-system check tools advisories bench jepsen package machines fix
+.PHONY: up build test tidy lint test-system check tools advisories bench jepsen package machines release-check fix
 # The targets share one build folder, and each uses all cores.
 .NOTPARALLEL:
 
@@ -109,6 +109,15 @@ package:
 machines: package
 	.ci/tools/install machines
 	$(FLAGS) scripts/machines/check --package target/package/*.deb --keep-going
+
+# Runs the long tests and the benchmarks on a package, and continues after an interruption: docs/internals/releasing.md.
+# `PACKAGE` is its folder, or its two files. `RELEASE_CHECK="--only faults"` passes options.
+PACKAGE ?= target/package
+RELEASE_CHECK ?=
+
+release-check:
+	.ci/tools/install build jepsen machines bench
+	$(FLAGS) scripts/release/check $(PACKAGE) $(RELEASE_CHECK)
 
 # Repairs what the checks complain of, where a tool can.
 fix:

@@ -1,0 +1,1 @@
+"""Unit tests, which `.ci/tests/release-check` runs."""

@@ -1,0 +1,74 @@
+"""The table of parts, compared with the programs that it calls."""
+
+import os
+import re
+import unittest
+from pathlib import Path
+from unittest import mock
+
+from release import minimums, parts, site
+from release.__main__ import ROOT
+from release.package import Package
+from release.parts import PARTS, Job
+
+RESULTS = Path("/results")
+SITE = site.Site(ROOT, RESULTS, Package(RESULTS / "a.tar.gz", RESULTS / "a.deb", "", ""), "")
+BY_NAME = {part.name: part for part in PARTS}
+ON_THE_SOURCE = {"libfuzzer", "matrix", "cargo-install"}
+
+
+def commands_of(part):
+    job = Job(SITE, Path("/try"), Path("/scratch"), 7)
+    return [command for piece in part.pieces for command in piece.commands(job)]
+
+
+def source(path):
+    return (ROOT / path).read_text()
+
+
+class Parts(unittest.TestCase):
+    def test_every_command_names_the_package_and_no_build_of_the_checkout(self):
+        for part in PARTS:
+            for command in [] if part.name in ON_THE_SOURCE else commands_of(part):
+                self.assertRegex(str(command), r"/results/(programs|a\.tar\.gz|a\.deb)")
+                self.assertNotRegex(str(command), rf"{re.escape(str(SITE.target))}/(release|debug)")
+
+    def test_no_build_replaces_a_program_of_the_package(self):
+        for build in {build.name: build for part in PARTS for build in part.builds}.values():
+            for command in build.commands(SITE):
+                self.assertNotRegex(str(command), r"/(rowctl|rowlock-node|rowlock-api)( |$)")
+
+    def test_faults_last_thirty_minutes_at_the_default_rate_and_meet_five_nodes(self):
+        commands = " ".join(map(str, commands_of(BY_NAME["faults"])))
+        self.assertEqual(sum(map(int, re.findall(r"--minutes (\d+)", commands))), 30)
+        self.assertNotIn("--rate", commands)
+        self.assertEqual([piece.draw_seed() % 5 for piece in BY_NAME["faults"].pieces], [1, 2, 3])
+
+    def test_long_pieces_are_long_enough_for_the_suite_to_demand_everything(self):
+        whole = re.findall(r"WHOLE_MIN: .*\((\d+) \* 60\)", source("jepsen-style-tests/src/cli/mod.rs"))
+        self.assertGreaterEqual(minimums.FAULTS_LONG_MINUTES, int(whole[0]))
+
+        full = re.findall(r"FULL_SWEEP_SEEDS: u64 = ([\d_]+)", source("jepsen-style-tests/sim/src/coverage.rs"))
+        self.assertGreaterEqual(minimums.SEEDS_PER_PIECE, int(full[0]))
+
+    def test_pieces_of_the_matrix_name_its_products(self):
+        products = source("api-server/tests/purchases/cell.rs").split("enum Product {")[1].split("\n    }")[0]
+        # A proper subset, since a piece without cells fails.
+        self.assertLess(set(parts.PRODUCTS), set(re.findall(r"^ +(\w+),$", products, re.MULTILINE)))
+
+    def test_every_part_of_the_benchmark_is_a_piece(self):
+        words = re.findall(r'\("([\w-]+)", Part::\w+\)', source("scripts/comparison/src/plan.rs"))
+        self.assertEqual(parts.BENCH_PARTS, [*words, "reports"])
+
+    def test_all_that_make_bench_builds_and_runs_is_covered(self):
+        recipe = source("Makefile").split("\nbench:\n")[1].split("\n\n")[0]
+        builds = [command for part in PARTS for build in part.builds for command in build.commands(SITE)]
+        commands = [*builds, *(command for part in PARTS for command in commands_of(part))]
+
+        wanted = re.findall(r"scripts/[\w-]+", recipe) + re.findall(r"\$\(OPTIMISE\) (.*)", recipe)[0].split()
+        self.assertEqual(set(wanted) - {str(word) for command in commands for word in command.words}, set())
+
+    def test_variables_that_select_cases_or_programs_do_not_reach_a_command(self):
+        variables = {"CELLS": "Single", "ROWLOCK_BIN": "target/debug", "ROWLOCK_TOOLS": "/tools"}
+        with mock.patch.dict(os.environ, variables, clear=True):
+            self.assertEqual(site.environment(), {"ROWLOCK_TOOLS": "/tools"})
