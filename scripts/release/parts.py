@@ -19,6 +19,7 @@ from release.site import Site
 # The name of the piece of a part that has only one.
 WHOLE = "all"
 REPORT = "verdict.json"
+LOADS = "scripts/bench-loads"
 # Above the seeds of ordinary sweeps, and exact in every JSON parser.
 FRESH_SEEDS = range(1_000_000, 1_000_000_000_000)
 # A run of real faults has five nodes if its seed is a multiple of this.
@@ -174,16 +175,19 @@ def failover(part: str, job: Job) -> list[Command]:
     return [Command(["scripts/bench-failover", "--only", part, *compared_programs(job.site)])]
 
 
-def benchmark(
-    name: str, purpose: str, words: Sequence[str], builds: Sequence[Build] = (), conditions: Sequence[Condition] = ()
-) -> Part:
-    """Returns the part for a script that takes its programs from ROWLOCK_BIN."""
-    piece = Piece(WHOLE, lambda job: [Command(words, {"ROWLOCK_BIN": str(job.site.programs)})])
-    return Part(name, purpose, [piece], [needs.script(words[0]), *conditions], builds)
+def with_programs(job: Job, *words: object) -> list[Command]:
+    return [Command(words, {"ROWLOCK_BIN": str(job.site.programs)})]
+
+
+def benchmark(name: str, purpose: str, builds: Sequence[Build] = ()) -> Part:
+    return Part(name, purpose, [Piece(WHOLE, lambda job: with_programs(job, f"scripts/{name}"))], builds=builds)
 
 
 def load(name: str, purpose: str) -> Part:
-    return benchmark(f"bench-{name}", purpose, ["scripts/bench-loads", "--only", name], conditions=[needs.BENCH_TOOLS])
+    def commands(job: Job) -> list[Command]:
+        return with_programs(job, LOADS, "--only", name, "--result", job.folder / "results.json")
+
+    return Part(f"bench-{name}", purpose, [Piece(WHOLE, commands)], [needs.script(LOADS), needs.BENCH_TOOLS])
 
 
 def pieces_of(names: Sequence[str], commands: Callable[[str, Job], Sequence[Command]]) -> list[Piece]:
@@ -267,9 +271,9 @@ PARTS = [
         [needs.BENCH_TOOLS],
         [needs.PREVIOUS_RELEASE],
     ),
-    benchmark("bench-engine", "the client's CPU time for a hold", ["scripts/bench-engine"], [needs.BENCHMARKS]),
-    benchmark("bench-backup", "a backup and its restore", ["scripts/bench-backup"], [needs.BENCHMARKS]),
-    benchmark("bench-renewals", "offers of season renewals", ["scripts/bench-renewals"]),
+    benchmark("bench-engine", "the client's CPU time for a hold", [needs.BENCHMARKS]),
+    benchmark("bench-backup", "a backup and its restore", [needs.BENCHMARKS]),
+    benchmark("bench-renewals", "offers of season renewals"),
     load("room", "a full waiting room"),
     load("search", "searches in a large catalogue"),
     load("hour", "an hour of sales"),
