@@ -33,6 +33,11 @@ jobs:
             rights: --privileged --volume /dev:/dev
             artifact: machines
             files: target/machines/logs
+          - command: scripts/libfuzzer
+            artifact: fuzzing
+            files: |
+              target/libfuzzer/failures
+              target/libfuzzer/*/log
           - command: make advisories
           - command: make package
             artifact: packages

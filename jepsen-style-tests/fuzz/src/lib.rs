@@ -8,6 +8,7 @@
 //! - An input that crashes its process, or never ends, is a finding like any other.
 
 mod corpus;
+pub mod guided;
 mod mutate;
 mod targets;
 pub mod worker;

@@ -4,6 +4,9 @@
 //! - [`wire`]: what clients and nodes send one another
 //! - [`http`]: bodies of requests, webhooks of payment providers
 //! - [`files`]: seating plans, tickets, tokens, archives, histories
+//! - [`tables`]: lists of orders, guests, subscribers and events; workbooks
+//! - [`text`]: settings, query strings, headers, ids, secrets, values of fields
+//! - [`replies`]: what brokers and nodes answer to `rowctl`
 //!
 //! Invariants:
 //! - A target takes any input without a panic, and says if it was valid.
@@ -11,7 +14,10 @@
 
 mod files;
 mod http;
+mod replies;
 mod store;
+mod tables;
+mod text;
 mod wire;
 
 use super::mutate::Form;
@@ -37,6 +43,7 @@ const fn bytes(
     Target { name, form: Form::Bytes, seeds, check }
 }
 
+/// `scripts/libfuzzer` takes each string in this list for the name of a target.
 pub(super) const ALL: &[Target] = &[
     bytes("entry", store::entries, store::entry),
     bytes("raft-values", store::raft_values, store::raft_value),
@@ -75,11 +82,43 @@ pub(super) const ALL: &[Target] = &[
         seeds: files::histories,
         check: files::history,
     },
+    bytes("table-encoding", tables::encoded_tables, tables::encoded_table),
+    bytes("cell", tables::cells, tables::cell),
+    bytes("order-list", tables::order_lists, tables::order_list),
+    bytes("people-list", tables::people_lists, tables::people_list),
+    bytes("schedule", tables::schedules, tables::schedule),
+    bytes("workbook", tables::sheets, tables::sheet),
+    bytes("setting", text::settings, text::setting),
+    bytes("join-token", text::join_tokens, text::join_token),
+    bytes("query-string", text::query_strings, text::query_string),
+    bytes("headers", text::header_lists, text::header_list),
+    bytes("id", text::ids, text::id),
+    bytes("secret", text::secrets, text::secret),
+    bytes("field", text::fields, text::field),
+    bytes("scram", replies::logins, replies::login),
+    bytes("metrics", replies::metric_pages, replies::metric_page),
 ];
 
 /// Returns an error if a property does not hold.
 fn must(holds: bool, what: &str) -> Result<(), String> {
     if holds { Ok(()) } else { Err(what.to_owned()) }
+}
+
+/// A parser of text, which returns true if it accepts the text.
+type Parser = fn(&str) -> bool;
+
+/// Gives the input to all parsers, also after one has accepted it.
+fn any_accepts(parsers: &[Parser], input: &[u8]) -> bool {
+    let Ok(text) = std::str::from_utf8(input) else { return false };
+    let mut is_accepted = false;
+    for parser in parsers {
+        is_accepted |= parser(text);
+    }
+    is_accepted
+}
+
+fn texts(seeds: &[&str]) -> Vec<Vec<u8>> {
+    seeds.iter().map(|seed| seed.as_bytes().to_vec()).collect()
 }
 
 #[cfg(test)]
