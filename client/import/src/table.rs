@@ -325,6 +325,17 @@ mod tests {
     }
 
     #[test]
+    fn lines_with_mixed_ends_are_all_read_and_have_their_own_numbers() {
+        for text in ["name\nA\rB\nC\n", "name\rA\r\nB\r\nC\r\n", "name\r\nA\rB\rC"] {
+            let (table, name) = Table::find(text, with_name).expect("a table");
+            let lines = table.lines().map(|line| line.expect("a good line"));
+            let lines: Vec<_> =
+                lines.map(|it| format!("{} {}", it.number, it.cell(name))).collect();
+            assert_eq!(lines, ["2 A", "3 B", "4 C"], "{text:?}");
+        }
+    }
+
+    #[test]
     fn lists_without_headers_and_lines_with_too_many_cells_are_refused() {
         let error = Table::find("Title\na,b\nc,d\n", with_name).expect_err("no headers");
         assert_eq!(error.to_string(), r#"StringRecord(["a", "b"])"#);

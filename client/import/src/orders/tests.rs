@@ -115,6 +115,12 @@ fn every_problem_is_named_by_line_and_column() {
 }
 
 #[test]
+fn repeated_seat_is_refused_after_a_lone_carriage_return() {
+    let text = "order,section,row,seat,barcode,price\n1,Stalls,A,1,111,10\r2,Stalls,A,1,222,10\n";
+    assert_eq!(problems(text), [(3, "seat", ErrorCode::SeatRepeated.as_str())]);
+}
+
+#[test]
 fn barcodes_that_a_spreadsheet_changed_are_refused() {
     let with = |barcode: &str| problems(&format!("order;area;price;barcode\n1;Pit;5;{barcode}\n"));
     for changed in [
