@@ -217,6 +217,10 @@ struct Lines<'a> {
     delimiter: u8,
     /// The limit is set anew for each line. Once a line reaches it, the reader has seen its end.
     reader: Reader<Limited<'a>>,
+    /// Number of the line that was returned last.
+    last_number: u64,
+    /// Lone carriage returns in a text with line feeds. The reader ends a line there, but does not count it.
+    uncounted_ends: u64,
 }
 
 impl<'a> Lines<'a> {
@@ -231,7 +235,7 @@ impl<'a> Lines<'a> {
             .has_headers(false)
             .flexible(true)
             .from_reader(Limited { bytes: Cursor::new(text.as_bytes()), limit: 0, line_end });
-        Self { text, delimiter, reader }
+        Self { text, delimiter, reader, last_number: 0, uncounted_ends: 0 }
     }
 
     /// Skips a long run of lines that have only spaces and delimiters. Spreadsheets export up to a million of them.
@@ -284,8 +288,14 @@ impl Iterator for Lines<'_> {
             // The reader's position is before any empty lines that it skipped, so add those to get the line number.
             let empty = bytes.iter().take_while(|byte| matches!(byte, b'\r' | b'\n'));
             let line_ends = [b'\n', self.reader.get_ref().line_end];
-            let number =
+            let counted =
                 start.line() + empty.filter(|&byte| line_ends.contains(byte)).count() as u64;
+
+            // Callers tell lines apart by their numbers, so no two may have the same.
+            let number = (counted + self.uncounted_ends).max(self.last_number + 1);
+            self.uncounted_ends = number - counted;
+            self.last_number = number;
+
             if is_cut {
                 self.reader.get_mut().bytes = Cursor::new(&[]);
                 let what = "the line is longer than 1 MiB, and nothing below it was read; shorten it, or close its quote";
