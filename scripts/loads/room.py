@@ -1,0 +1,101 @@
+"""A crowd in a waiting room. `rowctl crowd` plays the people and checks the order of their admission."""
+
+import math
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from compat.api import Api
+from compat.errors import Failure
+from compat.playground import Playground
+from compat.timing import TIMEOUT, wait_for
+
+from loads.report import Report, percentile
+from loads.servers import Load, Site, load, peak_memory
+
+PEOPLE_PER_API = 8_000
+POLL_INTERVAL_SECONDS, POLLS_IN_FLIGHT_MAX = 0.05, 100
+# The pages of the crowd take most of an API server's connections.
+HOLD_CLIENTS = 512
+
+
+def find_event(playground: Playground, crowd: Load) -> str:
+    """Returns the crowd's event once people arrive. No search shows it, but it is the only busy one."""
+
+    def busiest() -> str | None:
+        if not crowd.is_running():
+            raise Failure(crowd.complaint())
+        events = playground.rowctl("top", "--once")["events"]
+        return str(events[0]["id"]) if events else None
+
+    return wait_for("the crowd's event", busiest)
+
+
+def time_polls(api: Api, room: str, seconds: float) -> list[float]:
+    """Joins the room, and asks for that place at a fixed rate. Returns the milliseconds since each poll was due."""
+    wait_for("the waiting room to open", lambda: api.ask("POST", f"{room}/place", "poller").status < 300)
+
+    def poll(due: float) -> float:
+        api.get(f"{room}/place", "poller")
+        return (time.monotonic() - due) * 1000
+
+    # A slow answer must not delay the next poll.
+    with ThreadPoolExecutor(POLLS_IN_FLIGHT_MAX) as pool:
+        began, polls = time.monotonic(), []
+        for number in range(int(seconds / POLL_INTERVAL_SECONDS)):
+            due = began + number * POLL_INTERVAL_SECONDS
+            time.sleep(max(0.0, due - time.monotonic()))
+            polls.append(pool.submit(poll, due))
+    return [it.result() for it in polls]
+
+
+def measure(site: Site, report: Report, people: int, within: int, seconds: int, holds_per_s: int) -> None:
+    apis = math.ceil(people / PEOPLE_PER_API)
+    print(f"room: {people} people on {apis} API servers", file=sys.stderr)
+
+    with site.running("--apis", apis) as playground:
+        api = Api(playground, {"poller": {"role": "customer", "subject": "poller"}})
+        api.bearer("poller")
+
+        with load(playground, "crowd", "--people", people, "--within", within, "--seconds", seconds) as crowd:
+            room = f"/events/{find_event(playground, crowd)}/queue"
+
+            # The crowd stays a few seconds longer, since it also waits for the draw.
+            duration = within + seconds
+            pace = ("--rate", holds_per_s, "--seconds", duration, "--clients", HOLD_CLIENTS)
+            with load(playground, "workload", "onsale", "--via", "http", *pace) as buyers:
+                polls = time_polls(api, room, duration)
+                holds = report.details["holds"] = buyers.result(TIMEOUT)
+            seen = report.details["crowd"] = crowd.result(TIMEOUT)
+
+        # Entries are numbered, and those below this number were in time. The poller's is one of them.
+        in_draw = api.get(room)["draw"]["entries"]
+        memory = peak_memory(playground)
+
+        report.require(crowd.is_clean(), crowd.complaint())
+        report.require(buyers.is_clean(), buyers.complaint())
+
+    undecided = holds["not_sent"] + holds["unknown"] + holds["unavailable"]
+    report.figures = {
+        "people": seen["entered"],
+        "api_servers": apis,
+        "joins_per_s": round(min(in_draw, people) / within),
+        "join_p50_ms": seen["enter_p50_ms"],
+        "join_p99_ms": seen["enter_p99_ms"],
+        "poll_p50_ms": percentile(polls, 50),
+        "poll_p99_ms": percentile(polls, 99),
+        "admitted": seen["admitted"],
+        "admission_shown_p99_ms": seen["heard_p99_ms"],
+        "admitted_out_of_order": seen["out_of_order"],
+        "bought_without_turn": seen["without_turn"],
+        "other_holds_per_s": holds["holds_per_s"],
+        "other_hold_p99_ms": holds["p99_ms"],
+        "other_holds_undecided": undecided,
+        "kib_per_person": seen["page_kib"],
+        **memory,
+    }
+    report.require(in_draw >= people, f"only {in_draw} of {people} people joined before the draw: raise --within")
+    report.require(seen["admitted"] > 0, "nobody was admitted")
+    report.require(seen["failed"] == 0, f"{seen['failed']} people could not join or buy")
+    # They have no latency. With more than one in a hundred, the true p99 would be one of them.
+    report.require(undecided * 100 <= holds_per_s * duration, f"{undecided} other holds got no decision")
