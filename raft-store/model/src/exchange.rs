@@ -292,6 +292,9 @@ impl Model {
         if let Some(response) = over_type_limit.filter(|_| !by_organiser) {
             return response;
         }
+        if booking.regains_moved_discount(&after) {
+            return refuse(ErrorCode::Invalid);
+        }
         let (old_total, new_total) = (booking.total(), after.total());
         let shortfall = if paid { new_total.saturating_sub(old_total) } else { 0 };
         match &exchange.paid {

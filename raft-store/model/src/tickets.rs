@@ -282,7 +282,10 @@ impl Model {
             Ok((_, (holder, version, Some(scan)))) => (holder, version, scan),
         };
         let left_ms = if seen_ms == 0 { self.clock_ms } else { seen_ms.min(self.clock_ms) };
-        if matches!(self.ticket_validity_day(id, left_ms), Ok(Some((_, to))) if scan.1 >= to) {
+        let is_of_later_day =
+            matches!(self.ticket_validity_day(id, left_ms), Ok(Some((_, to))) if scan.1 >= to);
+        // An exit ends no admission of a later second.
+        if is_of_later_day || scan.1 / 1_000 > left_ms / 1_000 {
             return refuse(ErrorCode::TicketNotRedeemed);
         }
         self.supersede_scan(id, scan, key);

@@ -3,6 +3,25 @@
 //! Amounts are cents. The one tax is 25 %, and all prices are chosen so that nothing is rounded.
 
 pub(super) const RETURN_FEE: i64 = 100;
+/// The discount of [`Promotion::Fixed`]. Every ticket costs more.
+pub(super) const FIXED_DISCOUNT: i64 = 400;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Promotion {
+    /// A tenth off each ticket.
+    Tenth,
+    /// One amount off the whole order.
+    Fixed,
+}
+
+impl Promotion {
+    pub(super) const fn code(self) -> &'static str {
+        match self {
+            Self::Tenth => "TENTH",
+            Self::Fixed => "FIXED",
+        }
+    }
+}
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Origin {
@@ -142,7 +161,7 @@ pub(super) struct ModelOrder {
     pub(super) ended_links: Vec<String>,
     pub(super) is_imported: bool,
     pub(super) is_under_review: bool,
-    pub(super) has_discount: bool,
+    pub(super) promotion: Option<Promotion>,
     pub(super) is_paid_at_desk: bool,
     pub(super) moved_from: Option<usize>,
     /// The code of each place's season card.
@@ -175,14 +194,38 @@ impl ModelOrder {
         (0..self.tickets.len()).filter(|&place| !self.tickets[place].is_gone).collect()
     }
 
-    pub(super) fn value(&self, ticket: &Ticket) -> i64 {
-        let discount = if self.has_discount { ticket.price / 10 } else { 0 };
-        let value = ticket.price - discount + self.terms.fee;
-        if self.terms.tax == Tax::Added { value * 5 / 4 } else { value }
+    fn with_added_tax(&self, amount: i64) -> i64 {
+        if self.terms.tax == Tax::Added { amount * 5 / 4 } else { amount }
+    }
+
+    /// Returns the discount that a promotion gives on the order's tickets.
+    fn discount_of(&self, promotion: Option<Promotion>) -> i64 {
+        let prices: i64 = self.live().map(|it| it.price).sum();
+        match promotion {
+            None => 0,
+            Some(Promotion::Tenth) => prices / 10,
+            Some(Promotion::Fixed) => prices.min(FIXED_DISCOUNT),
+        }
     }
 
     pub(super) fn total(&self) -> i64 {
-        (self.live().map(|it| self.value(it)).sum::<i64>() - self.reduction).max(0)
+        let prices: i64 = self.live().map(|it| it.price + self.terms.fee).sum();
+        (self.with_added_tax(prices - self.discount_of(self.promotion)) - self.reduction).max(0)
+    }
+
+    /// Gives this hold the discount that `places` take away from `old`, and no more.
+    pub(super) fn take_discount(&mut self, old: &Self, places: &[usize]) {
+        let mut rest = old.clone();
+        rest.give_up(places);
+        let granted = old.discount_of(old.promotion) - rest.discount_of(old.promotion);
+
+        let is_fixed = old.promotion == Some(Promotion::Fixed);
+        if is_fixed && granted == 0 {
+            self.promotion = None;
+        }
+        if self.promotion.is_none() && (is_fixed || self.tickets.len() == 1) {
+            self.reduction = self.with_added_tax(granted.min(self.discount_of(old.promotion)));
+        }
     }
 
     pub(super) fn tax(&self) -> i64 {

@@ -4,7 +4,10 @@ use rowlock_client::types::BookingId;
 use serde_json::{Value, json};
 
 use super::history::{History, dollars};
-use super::model::{Date, Holder, Kind, ModelOrder, Origin, RETURN_FEE, Tax, Terms, Ticket};
+use super::model::{
+    Date, FIXED_DISCOUNT, Holder, Kind, ModelOrder, Origin, Promotion, RETURN_FEE, Tax, Terms,
+    Ticket,
+};
 use super::{Loss, Stop};
 use crate::bodies::{changed, event_body, seat};
 
@@ -185,12 +188,20 @@ impl History<'_> {
             self.ask(&token, "POST /bookings/{}/release", &id, json!({"places": [0]})).await;
             order.give_up(&[0]);
         }
-        if self.one_in(3) {
-            self.on_date("POST /events/{}/promotions", 0, json!({"code": "TENTH", "percent": 10}))
-                .await;
-            self.ask(&token, "POST /bookings/{}/promotion", &id, json!({"code": "TENTH"})).await;
-            order.has_discount = !self.one_in(4);
-            if !order.has_discount {
+        if self.one_in(2) {
+            let promotion = self.pick([Promotion::Tenth, Promotion::Fixed]);
+            let code = promotion.code();
+            let body = match promotion {
+                Promotion::Tenth => json!({"code": code, "percent": 10}),
+                Promotion::Fixed => json!({"code": code, "perBooking": dollars(FIXED_DISCOUNT)}),
+            };
+            for date in [0, 1] {
+                self.on_date("POST /events/{}/promotions", date, body.clone()).await;
+            }
+
+            self.ask(&token, "POST /bookings/{}/promotion", &id, json!({"code": code})).await;
+            order.promotion = (!self.one_in(4)).then_some(promotion);
+            if order.promotion.is_none() {
                 self.ask(&token, "DELETE /bookings/{}/promotion", &id, Value::Null).await;
             }
         }

@@ -95,6 +95,15 @@ impl History<'_> {
             kinds = self.kinds(places.len());
         }
         let mut new = self.hold_at_desk(date, &kinds, Value::Null).await;
+
+        // The desk applies the order's code to the hold, unless the code has expired.
+        new.promotion = old.promotion.filter(|_| !self.one_in(3));
+        if let Some(promotion) = new.promotion {
+            let code = json!({"code": promotion.code()});
+            self.staff("POST /bookings/{}/promotion", &new.id, code).await;
+        }
+        new.take_discount(&old, &places);
+
         let is_allowed = old.chargebacks.is_empty()
             && !old.is_under_review
             && places.iter().all(|&it| old.tickets[it].can_be_given_up());
@@ -106,7 +115,7 @@ impl History<'_> {
             let value = old.give_up(&places);
             if old.places().is_empty() {
                 // Goodwill goes with the last tickets, each of which is worth more.
-                new.reduction = old.reduction;
+                new.reduction += old.reduction;
                 price = new.total();
             }
             has_tender = price > value || self.one_in(3);
@@ -416,6 +425,12 @@ impl History<'_> {
         let place = inside.or_else(|| self.any(order.places()))?;
         let ticket = Some(&order.tickets[place]).filter(|it| order.is_valid(it))?;
         let mut scan = json!({"code": ticket.code.as_ref()?.0, "door": "North"});
+        if ticket.is_inside {
+            // An offline door sends the exit of an earlier visit.
+            let mut late = scan.clone();
+            late["scannedAt"] = json!("2020-01-01T19:00:00Z");
+            self.attempt(&self.theatre.staff, "POST /tickets/leave", "", late, false).await;
+        }
         match (ticket.is_inside, self.one_in(3)) {
             (false, true) if !ticket.has_left => {
                 scan["scanId"] = json!(format!("scan-{}", self.log.len()));

@@ -13,6 +13,7 @@ pub(crate) mod guests;
 mod import_layouts;
 mod imports;
 mod moved_buyers;
+mod moved_discounts;
 pub(crate) mod moves;
 mod same_buyer;
 mod search;

@@ -1,5 +1,6 @@
 //! The door's page in a real browser: a camera that sees tickets, and a network that is lost.
 
+mod uploads;
 mod verdicts;
 
 use std::io::Write as _;

@@ -3,7 +3,7 @@
 use rowlock_proto::error_code::ErrorCode;
 
 use super::count_of;
-use crate::data::{Amount, Booking, Fee, Promotion, Response, Tax, TaxLine, TaxScope};
+use crate::data::{Amount, Booking, Fee, MoveState, Promotion, Response, Tax, TaxLine, TaxScope};
 
 impl Booking {
     /// Counts the places that a promotion applies to.
@@ -32,6 +32,14 @@ impl Booking {
         let refused = Response::Refused(ErrorCode::PromotionDoesNotFit, Vec::new(), min.into());
         (self.eligible_places(promotion) >= min && after.eligible_places(promotion) < min)
             .then_some(refused)
+    }
+
+    /// Returns true if a change to `after` uses more of a fixed discount, of which moved places may have taken the rest.
+    pub(crate) fn regains_moved_discount(&self, after: &Self) -> bool {
+        let promotion = self.terms.promotion.as_ref();
+        promotion.is_some_and(|it| matches!(it.discount, Amount::PerBooking(_)))
+            && self.ledger.moves_out.iter().any(|it| it.state == MoveState::Done)
+            && after.discount_and_fees().0 > self.discount_and_fees().0
     }
 
     /// Returns the discount and the fees of the places that are left.
