@@ -154,6 +154,33 @@ impl PriceList {
             .price(&places)
     }
 
+    /// Prices places, each given by its category and face value, with a discount that applies to all categories.
+    pub(crate) fn with_discount(&self, discount: Sum, places: &[(u32, u64)]) -> Price {
+        let discount = match discount {
+            Sum::PerPlace(minor) => stored::Discount::PerPlace(minor),
+            Sum::PerBooking(minor) => stored::Discount::PerBooking(minor),
+            Sum::Share(hundredths) => stored::Discount::Share(hundredths),
+            Sum::RoundedShare(hundredths) => stored::Discount::RoundedShare(hundredths),
+        };
+        let promotion = stored::Promotion {
+            code: String::new(),
+            discount,
+            categories: Vec::new(),
+            uses_max: 0,
+            uses_per_user_max: 0,
+            places_min: 0,
+            from_ms: 0,
+            until_ms: 0,
+            closed: false,
+        };
+
+        let places = places.iter().map(|&(category, price)| (u8::try_from(category).ok(), price));
+        let places: Vec<Priced> = places.collect();
+        let Self { fees, taxes, rules, .. } = self;
+        let steps = steps(self.currency.as_bytes());
+        Tariff { promotion: Some(&promotion), fees, taxes, rules, steps }.price(&places)
+    }
+
     /// Prices an order without a promotion. Each ticket is given by its category and its type.
     pub fn quote<'a>(&self, tickets: impl IntoIterator<Item = (usize, &'a str)>) -> Price {
         let priced = |(category, name): (usize, &str)| (category, self.face_value(category, name));

@@ -174,6 +174,9 @@ fn name_of_rest(booking: &Booking, rest: i128) -> &'static str {
         t!("Complimentary")
     } else if in_cash > 0 && rest > -i128::from(coin) * coins {
         t!("Cash rounding")
+    } else if rest < 0 && movements::refunds(booking).next().is_none() {
+        // A move has carried a discount, or a refunded amount.
+        t!("Deduction from the earlier order")
     } else if booking.extras.taxes.iter().any(|tax| !tax.included) {
         // The lines of these taxes are net of the refund already.
         t!("Refunded amount, before added taxes")

@@ -74,6 +74,10 @@ struct MoveView {
     /// The amount that is refunded the way it was paid.
     #[schema(value_type = f64)]
     to_refund: Amount,
+    /// In a dry run, the amount that the new tickets cost more because they can't keep the old ones' discount.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    discount_lost: Option<Amount>,
     currency: String,
     /// False for a dry run, unless the move was made before.
     moved: bool,
@@ -88,6 +92,10 @@ struct MoveView {
 /// Send `carryPayment` to keep the payment. Otherwise a desk refund is set against a desk sale, with the tender `invoice`
 /// if there is no difference, and later refunds are paid at the desk. Complimentary tickets stay complimentary. Sellers
 /// can move a booking unless money or places go back; that needs the permission to refund.
+///
+/// Apply the booking's promotion code to the hold first, if the other date accepts it. A discount for the whole order counts
+/// once: the move takes its code off the hold if other tickets use it too. From cluster version 4, a hold without the code
+/// gets the old places' discount as `priceReduction`, unless the dry run reports `discountLost`.
 ///
 /// If the outcome is unknown, repeat the request, with or without a key: it never sells or refunds twice. From cluster
 /// version 3 on, any server finishes an interrupted move by itself.
@@ -143,6 +151,7 @@ pub(crate) async fn move_booking(
         to_pay_out: amount(settled.to_pay_out),
         carried: amount(settled.carried),
         to_refund: amount(settled.to_refund),
+        discount_lost: (settled.discount_lost > 0).then(|| amount(settled.discount_lost)),
         currency: found.value.currency.clone(),
         moved: settled.moved,
     };

@@ -93,7 +93,7 @@ pub(crate) struct BookingView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
     cash_rounding: Option<Amount>,
-    /// Sum by which refunds of an amount have lowered `totalAmount`.
+    /// Sum by which refunds of an amount have lowered `totalAmount`. After a move, it also has the discount that was carried.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
     price_reduction: Option<Amount>,

@@ -101,8 +101,9 @@ async function choose(booking, event, me, signal) {
   async function reserve(cart) {
     places.turn(false);
     try {
-      // The new order has a booking fee and a discount if the old one had them.
+      // The new order has a booking fee if the old one had one.
       held = await api.post(`/events/${event.id}/bookings`, { ...cart, withoutFees: !booking.fees });
+      // If the date refuses the code, the move carries the discount, or reports it as lost.
       if (booking.promotion) held = await api.post(`/bookings/${held.bookingId}/promotion`, { code: booking.promotion }).catch(() => held);
       const body = { toBookingId: held.bookingId, ...(going().length < old.length && { places: going().flatMap((line) => line.places) }) };
       const confirm = await settle(booking, body, { mayRefund: me.manages(event) && Boolean(booking.paymentId), cancel: again });
@@ -142,6 +143,7 @@ async function choose(booking, event, me, signal) {
 async function settle(booking, body, { mayRefund, cancel }) {
   const amount = (value) => money(value, booking.currency);
   const sums = el("table.bill", { "aria-live": "polite" });
+  const warning = el("div", { "aria-live": "polite" });
   const way = (value, words) => el("label.choice", el("input", { type: "radio", name: "tender", value, checked: value === "cash" }), words);
   const payment = el(
     "div.stack",
@@ -160,18 +162,21 @@ async function settle(booking, body, { mayRefund, cancel }) {
     // The surplus of an online payment goes back to the card.
     const isOnline = request().carryPayment && carried.toRefund > 0 && Boolean(booking.paymentId);
     const asked = { ...request(), tender: isOnline ? undefined : it.elements.tender.value };
-    const { newAmount, returnedAmount, toPay, toPayOut, toRefund } = await ask(asked);
+    const { newAmount, returnedAmount, toPay, toPayOut, toRefund, discountLost } = await ask(asked);
     const row = (words, value) => el("tr", el("td", words), el("td.number", amount(value)));
     fill(
       sums,
       el("tbody", row(t("New tickets"), newAmount), asked.refundSeparately ? row(t("Refunded the way it was paid"), returnedAmount) : row(asked.carryPayment ? t("Already paid") : t("Returned tickets"), -returnedAmount || 0)),
       el("tfoot", isOnline ? row(t("Refunded the way it was paid"), toRefund) : toPayOut > 0 ? row(t("To refund"), toPayOut) : row(t("To pay"), toPay)),
     );
+    fill(warning, discountLost > 0 && el("p.notice.warn", t("The discount of {0} for the code {1} does not carry over to this date.", amount(discountLost), booking.promotion)));
+    warning.hidden = !discountLost;
     payment.hidden = isOnline || newAmount === (asked.refundSeparately ? 0 : returnedAmount);
   }
   const it = form(
     { action: t("Move the tickets"), cancel, send: () => send(booking, request()) },
     sums,
+    warning,
     payment,
     mayRefund && el("label.check.small", el("input", { type: "checkbox", name: "separately" }), t("Take the whole amount, and refund the online payment")),
     el("p.small.soft", booking.buyer?.email ? t("The new tickets go to {0}.", booking.buyer.email) : booking.atDesk ? t("Print the new tickets afterwards.") : t("The new tickets go to the buyer's account.")),

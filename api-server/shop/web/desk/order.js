@@ -85,7 +85,8 @@ function extrasOf(booking) {
   const lines = [[t("Discount"), booking.discount && -booking.discount], [t("Fees"), booking.fees], ...taxesOnTop(booking), [t("Cash rounding"), booking.cashRounding]];
   // The taxes are net of a refunded amount already, so its line has the rest.
   const listed = [...placesOf(booking).map(({ price }) => price), ...lines.map(([, value = 0]) => value)];
-  const words = taxesOnTop(booking).length > 0 ? t("Refunded amount, before added taxes") : t("Refunded amount");
+  const refunded = taxesOnTop(booking).length > 0 ? t("Refunded amount, before added taxes") : t("Refunded amount");
+  const words = booking.movedFrom && !booking.refunds?.length ? t("Deduction from the earlier order") : refunded;
   return [...lines, [words, booking.priceReduction && sum([booking.totalAmount, ...listed.map((it) => -it)], booking.currency)]];
 }
 

@@ -10,6 +10,7 @@
 //! - A customer exchanges two places for one, to get around the refund policy: the policy applies to the surplus, with
 //!   its fee for each place that is given up. A place whose ticket was transferred can't be given up this way.
 //! - A complimentary ticket could be exchanged for any place at no cost: only the organiser may exchange it.
+//! - Moved places have taken a part of a discount for the whole booking: from version 4 on, no exchange uses it again.
 //! - The command arrives twice: its idempotency key finds the original exchange (P4).
 //! - The ticket of an old place was redeemed or voided: the exchange is refused.
 //! - The ticket of an old place was transferred: its holder gets the ticket of the place that replaces it.
@@ -26,7 +27,8 @@ use rowlock_proto::version::ClusterVersion;
 use rowlock_types::ledger::RefundKind;
 use rowlock_types::legacy::EXCHANGED_REASON;
 use rowlock_types::money::{DirectSale, ExchangeOrder, Receipt};
-use rowlock_types::terms::{TaxLine, signed};
+use rowlock_types::moves::MoveState;
+use rowlock_types::terms::{Discount, TaxLine, signed};
 use rowlock_types::{
     Answer, AreaLine, BookingTerms, ChangeKind, MoneyChange, Refusal, SEATS_PER_HOLD_MAX, SYSTEM,
     Tender, Ticket, duplicates, invalid,
@@ -282,6 +284,14 @@ impl Context<'_> {
             )?;
         }
         let (was, is) = (self.event.price_of(booking), self.event.price_of(&after));
+        if self.outbox.version >= ClusterVersion::V4
+            && is.discount > was.discount
+            && self.event.may_have_moved_discount(booking)
+        {
+            return Err(invalid(
+                "moved tickets have taken the rest of the booking's discount; choose places that cost no more, or sell a new order",
+            ));
+        }
         let taxes = was.taxes_without(&is);
         let (was, is) = (was.total(), is.total());
         let shortfall = if swap.stays.sold { is.saturating_sub(was) } else { 0 };
@@ -456,6 +466,15 @@ enum Pairing {
 }
 
 impl Event {
+    /// True if the booking has one discount for all its places, and some of those were moved to another date.
+    fn may_have_moved_discount(&self, booking: &Booking) -> bool {
+        let promotion = self.terms.as_deref().and_then(|it| it.promotion(booking.terms.promotion));
+        let is_fixed = promotion.is_some_and(|it| matches!(it.discount, Discount::PerBooking(_)));
+
+        let mut moves = booking.moves().iter();
+        is_fixed && moves.any(|it| it.plan.old == booking.id && it.state == MoveState::Done)
+    }
+
     /// Gives each `added` place the price of a `given` place of the same category and ticket type, if one is left.
     /// Places that are taken again are paired first, and the others in order. A renewal's substitute was priced as the seat
     /// that it stands for, so it is paired by that seat's category first, and only then by its own.

@@ -77,7 +77,7 @@ fn mismatch(limit: u64) -> Refusal {
 
 /// The new booking's side.
 impl Context<'_> {
-    /// `reduction` is what refunds of an amount have taken off the price of the old places.
+    /// `reduction` is what refunds of an amount, or a discount that the hold lacks, have taken off the old places' price.
     pub(crate) fn begin_move(
         &mut self,
         principal: UserId,

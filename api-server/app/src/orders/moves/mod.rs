@@ -6,8 +6,10 @@
 //! - The request fails after the plan was stored: a repeat or any server's reconciler goes on by that plan.
 //! - A correction of the buyer has not reached the old order: it is finished first, since the move copies the buyer.
 //! - The old order changes meanwhile: the move is abandoned, and the hold is a hold again.
+//! - The request fails after the hold's code was removed: a repeat carries the same discount onto the hold without it.
 #![expect(clippy::disallowed_methods, reason = "the protocol of moves, and its repairs")]
 
+mod discount;
 mod legacy;
 pub mod repair;
 
@@ -28,6 +30,7 @@ use rowlock_proto::currency::{cash_step, round_cash};
 use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
+use self::discount::MovedDiscount;
 use crate::access::{self, Permission, find, load, moves};
 use crate::app::{App, Call};
 use crate::brand::language;
@@ -69,6 +72,8 @@ pub struct Settlement {
     pub to_pay: u64,
     pub to_pay_out: u64,
     pub to_refund: u64,
+    /// What the new places cost more because they can't keep the old ones' discount. Only a dry run reports it.
+    pub discount_lost: u64,
     pub moved: bool,
 }
 
@@ -109,7 +114,6 @@ pub async fn move_order(
             instruction.payment = Payment::SetOff;
         }
     }
-    let keeps_goodwill = instruction.payment == Payment::Carried && version >= ClusterVersion::V4;
 
     // A move records its own steps, and after it was abandoned it begins again under the same key. So only a finished
     // request is left to the journal.
@@ -123,8 +127,9 @@ pub async fn move_order(
         new_event,
         instruction,
         is_recorded,
-        keeps_goodwill,
+        can_reduce: version >= ClusterVersion::V4,
         goodwill: 0,
+        discount: MovedDiscount::default(),
     };
     Box::pin(moving.carry_out()).await
 }
@@ -139,10 +144,12 @@ struct Move<'a> {
     instruction: Instruction,
     /// True if both shards have cluster version 3, which records moves.
     is_recorded: bool,
-    /// True if the new price is lowered by what refunds of an amount took off the old places, as in an exchange.
-    keeps_goodwill: bool,
-    /// The goodwill refund that the move carries. It is known once the old places are priced.
+    /// True if both shards have cluster version 4, in which a move can lower the hold's price.
+    can_reduce: bool,
+    /// What refunds of an amount took off the old places, if the move carries that, as an exchange does.
     goodwill: u64,
+    /// Like `goodwill`, it is known once the old places are priced.
+    discount: MovedDiscount,
 }
 
 fn conflict(code: ErrorCode, detail: &str) -> Result<(), Problem> {
@@ -163,8 +170,18 @@ impl Move<'_> {
         movements::is_complimentary(&self.old)
     }
 
+    fn is_going(&self, place: u32) -> bool {
+        self.instruction.places.is_empty() || self.instruction.places.contains(&place)
+    }
+
+    /// Returns the amount by which the move lowers the hold's price.
+    const fn reduction(&self) -> u64 {
+        self.goodwill.saturating_add(self.discount.carried)
+    }
+
     fn price(&self) -> u64 {
-        self.price_of(&self.new).saturating_sub(self.goodwill)
+        let of_hold = self.discount.price_without_code.unwrap_or_else(|| self.price_of(&self.new));
+        of_hold.saturating_sub(self.reduction())
     }
 
     fn price_of(&self, hold: &Booking) -> u64 {
@@ -201,6 +218,7 @@ impl Move<'_> {
             to_refund,
             to_pay: taken.saturating_sub(credit),
             to_pay_out: credit.saturating_sub(taken),
+            discount_lost: if moved { 0 } else { self.discount.lost },
             moved,
         }
     }
@@ -231,8 +249,6 @@ impl Move<'_> {
 
     /// Refuses old tickets that don't admit their buyer: new ones would.
     fn check_tickets(&self) -> Result<(), Problem> {
-        let is_going =
-            |place| self.instruction.places.is_empty() || self.instruction.places.contains(&place);
         for ticket in self.old.tickets() {
             let place = ticket.place.number;
             match ticket.can(Action::Move) {
@@ -241,7 +257,7 @@ impl Move<'_> {
                 ) => {
                     return Err(of_order.into());
                 }
-                Err(refusal) if is_going(place) => {
+                Err(refusal) if self.is_going(place) => {
                     return Err(Problem::from(refusal).with("place", json!(place)));
                 }
                 Ok(()) | Err(_) => {}
@@ -339,6 +355,16 @@ impl Move<'_> {
         plan
     }
 
+    /// Takes the promotion off the hold.
+    async fn remove_code(&self) -> Result<(), Problem> {
+        let (hold, key) = (&self.new, self.request().step_key());
+        match self.app.inventory.apply_promotion(hold.id, "", hold.user, key).await {
+            // The hold has ended, or a concurrent repeat has begun the move. The next command tells those apart.
+            Ok(_) | Err(Error::Refused(_)) => Ok(()),
+            Err(error) => Err(error.into()),
+        }
+    }
+
     /// Finishes the move that `hold` has stored, and returns the amounts of its plan.
     async fn finish(&self, hold: &StoredOrder) -> Result<Settlement, Problem> {
         let is_dry_run = self.instruction.is_dry_run;
@@ -365,6 +391,7 @@ impl Move<'_> {
             to_pay: taken.saturating_sub(paid_out.unwrap_or(0)),
             to_pay_out: paid_out.unwrap_or(0).saturating_sub(taken),
             to_refund: paid_out.map_or(refund, |_| 0),
+            discount_lost: 0,
             moved: !is_dry_run || hold.pending_move().is_none(),
         })
     }
@@ -402,8 +429,12 @@ impl Move<'_> {
                     return Err(Problem::of_booking(error, old));
                 }
             };
-        if self.keeps_goodwill {
+        if self.can_reduce && self.instruction.payment == Payment::Carried {
             self.goodwill = goodwill;
+        }
+        if earlier.is_none() {
+            let discount = Box::pin(self.moved_discount()).await?;
+            self.discount = discount;
         }
 
         let Self { old, new, instruction, .. } = &*self;
@@ -413,6 +444,9 @@ impl Move<'_> {
         }
         let is_sold = earlier.is_some();
         let plan = self.plan(if is_sold { earlier } else { self.sale(returned)? }, returned);
+        if self.discount.price_without_code.is_some() {
+            Box::pin(self.remove_code()).await?;
+        }
         if !is_sold {
             language::carry_over(app, old, new, self.request().step_key()).await;
         }
@@ -426,9 +460,11 @@ impl Move<'_> {
         }
         let seller = Principal::seller(self.caller.user);
         let key = self.request().key();
-        let hold = match self.goodwill {
+        let hold = match self.reduction() {
             0 => app.inventory.begin_move(new.id, plan, seller, key).await,
-            goodwill => app.inventory.begin_reduced_move(new.id, plan, goodwill, seller, key).await,
+            reduction => {
+                app.inventory.begin_reduced_move(new.id, plan, reduction, seller, key).await
+            }
         };
         let hold = hold.map_err(|error| Problem::of_booking(error, new))?.value;
         self.finish(&hold).await
