@@ -5,6 +5,8 @@
 // has answered, and counts once.
 // - After three seconds without an answer the phone decides. From then on it decides at once, until the server answers
 //   again.
+// - An offline exit is sent with its time, and not at all if the server has rejected its admission. Otherwise it could end
+//   the admission of a visitor who is inside.
 
 import { day, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
@@ -322,6 +324,7 @@ async function ask(what, ticket) {
   const kind = at.leaving ? "leave" : "admit";
   const scan = { kind, id: api.name(), eventId: event.id, door, at: new Date().toISOString(), asked: online, ...what };
   if (ticket) {
+    if (kind === "leave") scan.admissionId = used.get(ticket.ticketId)?.scan;
     scan.number = await db.put("scans", scan);
     asking.add(scan.number);
   }
@@ -560,7 +563,7 @@ async function sendCodes(codes) {
   const { results } = await api.call("POST", `/events/${codes[0].eventId}/scans`, { body: { scans } });
   for (const [place, result] of results.entries()) {
     if (result.status === "ADMITTED" || result.status === "REPEATED") continue;
-    await tellLate(codes[place], { status: result.status, time: result.redeemedAt, door: result.door });
+    await reject(codes[place], { status: result.status, time: result.redeemedAt, door: result.door });
   }
 }
 
@@ -568,18 +571,36 @@ async function sendCodes(codes) {
 const isRejected = (error, eventId) => error instanceof api.Refused && error.status !== 401 && !isBarred(error, eventId);
 
 async function sendOne(scan) {
-  const { kind, id, eventId, ticketId, ticketVersion, code, door, asked, at: scannedAt } = scan;
+  const { kind, eventId, ticketId, ticketVersion, code, door, asked, at: scannedAt } = scan;
+  const isExit = kind === "leave";
+  const body = { ...(code ? { code } : { ticketId, ticketVersion }), door, eventId, ...(isExit && { scannedAt }) };
+  // An exit that was tried online had no time, and another body needs another key. If that try arrived, this one is refused.
+  const id = isExit && asked ? `${scan.id}-late` : scan.id;
   try {
-    // A scan that was tried online keeps the body that it had then, since it keeps its key.
-    const time = kind === "leave" && !asked ? { scannedAt } : {};
-    await api.call("POST", WAYS[kind].path, { body: { ...(code ? { code } : { ticketId, ticketVersion }), door, eventId, ...time }, id });
+    const answer = await api.call("POST", WAYS[kind].path, { body, id });
+
+    // The server dates an admission by name when it arrives, and would refuse an exit with an earlier time.
+    const ownExit = !isExit && answer.door === door && (await unsentExitOf(scan));
+    if (ownExit && Date.parse(ownExit.at) < Date.parse(answer.redeemedAt)) await db.put("scans", { ...ownExit, at: answer.redeemedAt });
   } catch (error) {
     if (!isRejected(error, eventId)) throw error;
     if (error.code === "ticket-not-redeemed") return;
     const status = { "ticket-redeemed": "CONFLICT", "ticket-void": "VOID", "ticket-replaced": "REPLACED" }[error.code] ?? "REFUSED";
     const { redeemedAt, door: first } = error.problem;
-    await tellLate(scan, { status, time: redeemedAt, door: first, why: error.message });
+    await reject(scan, { status, time: redeemedAt, door: first, why: error.message });
   }
+}
+
+const unsentExitOf = async (admission) => (await db.all("scans")).find((scan) => scan.admissionId === admission.id);
+
+/** Handles an offline scan that the server has rejected. `what.time` is that of the admission which it conflicts with. */
+async function reject(scan, what) {
+  const ownExit = await unsentExitOf(scan);
+  if (ownExit) await db.remove("scans", ownExit.number);
+
+  // A visitor who left here, and then came in by another door, was not let in twice.
+  const cameBack = ownExit && what.status === "CONFLICT" && Date.parse(ownExit.at) <= Date.parse(what.time);
+  if (!cameBack) await tellLate(scan, what);
 }
 
 async function sendUndo({ id, eventId, ticketId, scanId, admittedAt, door, row }) {

@@ -7,6 +7,8 @@
 //! - A check-out arrives twice, perhaps after the visitor has come back: its key identifies the retry (P4).
 //! - Friday's offline check-out of a pass arrives after Saturday's admission: it is refused, and the visitor stays
 //!   inside.
+//! - An offline check-out arrives after the visitor has come back on the same day: from cluster version 4, it is refused
+//!   too. Otherwise a copy of the ticket would admit a second person.
 //! - The door's clock is wrong: the time of leaving is kept between the admission and the replicated clock.
 //! - Nobody checks visitors out at the end of a festival's day: they count as inside only until that day is over.
 //! - A ticket is refunded while its visitor is inside: it can't be checked out any more, so it counts as having left.
@@ -50,6 +52,12 @@ impl Context<'_> {
         let Some(entry) = entry.filter(|entry| !entry.is_after(day)) else {
             return refuse(ErrorCode::TicketNotRedeemed);
         };
+
+        // P7. Whole seconds are compared, since a door may send its times without fractions.
+        if self.outbox.version >= ClusterVersion::V4 && entry.at_ms / 1_000 > at_ms / 1_000 {
+            return refuse(ErrorCode::TicketNotRedeemed);
+        }
+
         self.end_visit((id, place), &entry, at_ms.max(entry.at_ms), key);
         self.booking_answer(id)
     }
