@@ -315,6 +315,25 @@ async fn card_problem(app: &App, card: &KnownCard, refusal: &CardRefusal) -> Pro
     problem.with("cardReason", json!(refusal.name()))
 }
 
+/// Returns the time to record for an exit that `door` saw while it was offline.
+///
+/// A door that uploads an admission with [`redeem`] can't date it, so its exit seems to come first. At an event with several
+/// days, such an admission may instead be that of another day.
+async fn exit_ms(
+    app: &App,
+    (booking, id): (&Booking, TicketId),
+    door: &str,
+    seen_ms: u64,
+) -> Result<u64, Error> {
+    let admission = Ticket::find_stored(booking, id).and_then(|it| it.admission());
+    let own_later = admission.filter(|it| it.door == door && it.at_ms > seen_ms);
+    let Some(admitted_ms) = own_later.map(|it| it.at_ms) else { return Ok(seen_ms) };
+
+    let capacities = app.inventory.terms(booking.event, 0, 0).await?.value.capacities;
+    let has_days = capacities.iter().any(|(it, _)| it.day.is_some());
+    Ok(if has_days { seen_ms } else { admitted_ms })
+}
+
 async fn check_out(
     call: &Call,
     scan: DoorScan<'_>,
@@ -325,6 +344,11 @@ async fn check_out(
     if Ticket::find_stored(&booking, id).is_some_and(|it| it.place.version() != version) {
         return Err(Box::pin(replaced_problem(app, id, version)).await);
     }
+    let seen_ms = match seen_ms {
+        Some(seen_ms) => Some(Box::pin(exit_ms(app, (&booking, id), scan.door, seen_ms)).await?),
+        None => None,
+    };
+
     let place = id.item().into();
     let key = request.key();
     let mut out =

@@ -86,7 +86,7 @@ pub(crate) struct ExitScan {
     /// The event of this door. A ticket for another event is refused.
     event_id: Option<String>,
     /// Time of the scan by the door's own clock, if it was made offline. It then can't end a later day's admission, nor,
-    /// from cluster version 4, any admission that began in a later second.
+    /// from cluster version 4, one that began at another door in a later second.
     scanned_at: Option<String>,
 }
 

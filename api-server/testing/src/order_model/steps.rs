@@ -428,6 +428,7 @@ impl History<'_> {
         if ticket.is_inside {
             // An offline door sends the exit of an earlier visit.
             let mut late = scan.clone();
+            late["door"] = json!("South");
             late["scannedAt"] = json!("2020-01-01T19:00:00Z");
             self.attempt(&self.theatre.staff, "POST /tickets/leave", "", late, false).await;
         }

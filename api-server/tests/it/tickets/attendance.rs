@@ -166,7 +166,7 @@ async fn p7_late_exit_ends_only_an_admission_that_began_before_it() {
     let scan = json!({"code": evening.ticket(0, "code"), "door": "North"});
     let admitted = http!(server, "door" POST "/tickets/redeem" with scan => 200);
 
-    http!(server, "door" POST "/tickets/leave" {..scan.clone(), "scannedAt": "2020-01-01T19:00:00Z"}
+    http!(server, "door" POST "/tickets/leave" {..scan.clone(), "door": "South", "scannedAt": "2020-01-01T19:00:00Z"}
         => 409 "ticket-not-redeemed");
     assert_eq!(evening.counts().await, (1, 1));
     http!(server, "door" POST "/tickets/redeem" with scan => 409 "ticket-redeemed");
@@ -174,6 +174,17 @@ async fn p7_late_exit_ends_only_an_admission_that_began_before_it() {
     // A scanner may leave out the fraction of a second.
     let same_second =
         format!("{}Z", &admitted.text_at("/redeemedAt")[.."2020-01-01T19:00:00".len()]);
-    http!(server, "door" POST "/tickets/leave" {..scan, "scannedAt": same_second} => 200);
+    http!(server, "door" POST "/tickets/leave" {..scan, "door": "South", "scannedAt": same_second} => 200);
+    assert_eq!(evening.counts().await, (1, 0));
+}
+
+#[tokio::test]
+async fn offline_door_ends_the_admission_that_it_has_uploaded_without_a_time() {
+    let evening = Evening::on(Server::new()).await;
+    let server = &evening.server;
+    let scan = json!({"code": evening.ticket(0, "code"), "door": "North"});
+
+    http!(server, "door" POST "/tickets/redeem" with scan => 200);
+    http!(server, "door" POST "/tickets/leave" {..scan, "scannedAt": "2020-01-01T19:00:00Z"} => 200);
     assert_eq!(evening.counts().await, (1, 0));
 }

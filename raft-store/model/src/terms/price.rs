@@ -4,7 +4,8 @@ use rowlock_proto::error_code::ErrorCode;
 
 use super::count_of;
 use crate::data::{
-    Amount, Booking, BookingNo, BookingState, Fee, Model, MoveState, Promotion, Response, Terms, refuse,
+    Amount, Booking, BookingNo, BookingState, Fee, Model, MoveState, Promotion, Response, Terms,
+    refuse,
 };
 
 impl Terms {
