@@ -21,7 +21,7 @@ async fn try_to_pay(server: &Server, held: &Reply, amount: &Value) -> Reply {
     http!(server, token_in(held) POST "/bookings/{held}/payment" with visa(amount))
 }
 
-async fn redeem(server: &Server, code: &str) -> Reply {
+pub(super) async fn redeem(server: &Server, code: &str) -> Reply {
     http!(server, "admin" POST "/tickets/redeem" {"code": code, "door": "North"})
 }
 
@@ -30,19 +30,19 @@ fn has_email(server: &Server, to: &str, subject: &str) -> bool {
     server.emails().iter().any(|email| email.contains(&to) && email.contains(&subject))
 }
 
-async fn until_email(server: &Server, to: &str, subject: &str) {
+pub(super) async fn until_email(server: &Server, to: &str, subject: &str) {
     until(subject, async || has_email(server, to, subject)).await;
 }
 
 /// Registers an account, verifies its address, and returns its access token.
-async fn verified_account(server: &Server, email: &str) -> String {
+pub(super) async fn verified_account(server: &Server, email: &str) -> String {
     let account =
         http!(server, anyone POST "/auth/register" {"email": email, "password": "correct horse"});
     verify(server, email).await;
     account.text_at("/accessToken").to_owned()
 }
 
-async fn verify(server: &Server, email: &str) {
+pub(super) async fn verify(server: &Server, email: &str) {
     until_email(server, email, "Confirm your email address").await;
     let emails = server.emails();
     let mut own = emails.iter().filter(|it| it.contains(&format!("To: <{email}>")));
@@ -51,7 +51,7 @@ async fn verify(server: &Server, email: &str) {
 }
 
 /// Sells a seat for cash at the desk.
-async fn sell(server: &Server, event: &str, who: &str, sale: Value) -> Reply {
+pub(super) async fn sell(server: &Server, event: &str, who: &str, sale: Value) -> Reply {
     let held = http!(server, who POST "/events/{event}/bookings" with sale);
     http!(server, who POST "/bookings/{held}/confirm-direct" with cash(held.at("/totalAmount")) => 200)
 }

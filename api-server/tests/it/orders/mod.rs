@@ -10,6 +10,7 @@ mod event_bookings;
 mod exchanges;
 mod fraud;
 pub(crate) mod guests;
+mod holders;
 mod import_layouts;
 mod imports;
 mod moved_buyers;
