@@ -9,6 +9,7 @@ use api_base::i18n::{Language, t};
 use api_base::problem::Problem;
 use api_base::query::encode;
 use api_base::time;
+use api_domain::movements;
 use api_domain::owner::buyer_email;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
@@ -408,7 +409,8 @@ pub async fn send_booking_links(app: &App, email: &str) -> Result<(), Problem> {
         let found = orders::bookings_of_address(&app, &email, LINKS_MAX).await?;
         let mut lines = String::new();
         let bought = found.into_iter().filter(|(_, it)| {
-            it.state == BookingState::Confirmed || it.state == BookingState::Held
+            let is_owed_money = movements::refunds(it).any(|refund| refund.is_owed());
+            it.state == BookingState::Confirmed || it.state == BookingState::Held || is_owed_money
         });
         for (listing, order) in bought {
             if !sold_by::notifies(&app, &order).await? {

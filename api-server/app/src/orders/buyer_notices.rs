@@ -101,7 +101,7 @@ impl<'a> Changed<'a> {
             // Even an unchanged address is listed: this may be the repeat of a request that failed here.
             let is_renewal =
                 self.named.is_some_and(|named| named.id == booking.id && is_open_renewal(named));
-            let is_listed = booking.state == BookingState::Confirmed || is_renewal;
+            let is_listed = booking.state.was_paid() || is_renewal;
             if is_listed && buyer_email(booking).is_some() {
                 app.inventory.list_again(booking.id).await?;
             }
