@@ -7,7 +7,7 @@
 //! - A shard does not answer: the buyer's emails wait for the repeat that changes the named booking, which comes last.
 
 use api_base::problem::Problem;
-use api_domain::owner::{Owner, buyer_email};
+use api_domain::owner::{Owner, StoredOrder, buyer_email};
 use api_domain::purchase::{BuyerChange, BuyerRequest, Code, Purchase, PurchaseChange};
 use api_domain::ticket::{Action, Ticket};
 use rowlock_client::buyers::Correction;
@@ -26,6 +26,7 @@ use crate::access::{Permission, find, purchases};
 use crate::app::{App, Call};
 use crate::auth::emails::Delivery;
 use crate::auth::orders;
+use crate::auth::person::plain_address;
 use crate::delivery::email_budget::BookingEmail;
 use crate::delivery::email_queue::Recipient;
 use crate::limits::rate_limit::{self, Policy};
@@ -51,7 +52,7 @@ async fn booking_with_buyer(call: &Call, access: OrderAccess) -> Result<OrderAcc
 pub async fn set(
     call: &Call,
     access: OrderAccess,
-    buyer: Buyer,
+    mut buyer: Buyer,
     choice: Choice,
 ) -> Result<(Answered<Booking>, Option<String>), Problem> {
     let Call { app, caller, .. } = call;
@@ -69,8 +70,28 @@ pub async fn set(
         return Ok((updated, Some(token)));
     }
 
-    let request = BuyerRequest { before, buyer: Some(&buyer), correction };
+    let account_address = Box::pin(account_address(app, before)).await?;
+    let account_address = account_address.as_deref();
+    if correction == Some(Correction::RecallTickets)
+        && account_address == Some(buyer.email.as_str())
+    {
+        // If the booking stored this address, staff could replace it with their own.
+        buyer.email.clear();
+    }
+
+    let request = BuyerRequest { before, buyer: Some(&buyer), correction, account_address };
     Ok((Box::pin(change(call, request, is_staff)).await?, None))
+}
+
+/// Returns the address of the account to which the tickets of a sold order went, since it has no address of its own.
+async fn account_address(app: &App, order: &StoredOrder) -> Result<Option<String>, Problem> {
+    let went_to_account = order.state.was_sold() && buyer_email(order).is_none();
+    let Some(user) = Owner::of(order).customer().filter(|_| went_to_account) else {
+        return Ok(None);
+    };
+
+    let account = find::optional(app.inventory.user(user).await)?;
+    Ok(account.map(|found| plain_address(&found.value.user.email)))
 }
 
 /// Erases the buyer of a purchase that the caller owns or sells. An open renewal stays open, for the desk to sell.
@@ -83,7 +104,8 @@ pub async fn delete(call: &Call, access: OrderAccess) -> Result<Position, Proble
         return Ok(found.at);
     }
 
-    let request = BuyerRequest { before: &found.value, buyer: None, correction: None };
+    let request =
+        BuyerRequest { before: &found.value, buyer: None, correction: None, account_address: None };
     Ok(Box::pin(change(call, request, is_staff)).await?.at)
 }
 
@@ -125,7 +147,10 @@ async fn change_through_root(
     let begins = begins.map_err(Error::Refused)?;
 
     Box::pin(prepare(call, &parts, true)).await?;
-    pending_changes::carry_out(app, purchase.root().id, begins, key).await
+    pending_changes::carry_out(app, purchase.root().id, begins, key).await?;
+
+    let completed = purchase::apply(app, PurchaseChange::after_recall(&parts), key).await;
+    completed.check().map_err(Problem::after_side_effect)
 }
 
 /// Checks all parts, and drops the queued emails of a buyer who is erased. `is_first` is true once for each request.
@@ -217,7 +242,8 @@ impl<'a> Progress<'a> {
         let Call { app, request, .. } = self.call;
         for (part, after) in self.done.iter().zip(&mut self.after) {
             let booking = &after.value;
-            let addresses = buyer_email(&part.before).zip(buyer_email(booking));
+            let old_address = buyer_email(&part.before).or(part.account_address.as_deref());
+            let addresses = old_address.zip(buyer_email(booking));
             let shard = app.inventory.shard_of(booking.id.slot());
             if booking.state != BookingState::Confirmed
                 || addresses.is_none_or(|(old, new)| old == new)
@@ -291,6 +317,10 @@ async fn count_email(app: &App, part: &BuyerChange) -> Result<(), Problem> {
 
 /// Refuses what the caller may not do to one booking.
 async fn check(call: &Call, part: &BuyerChange, buyer: &Buyer) -> Result<(), Problem> {
+    if part.recalls_to_account() {
+        return Ok(());
+    }
+
     let before = &part.before;
     let is_online = !Owner::of(before).is_organiser();
     if is_online && part.correction == Some(Correction::RecallTickets) {

@@ -156,11 +156,13 @@ impl<'a> Changed<'a> {
             return Box::pin(self.send_new_codes(app, delivery)).await;
         }
 
-        let is_outdated = self.old_address != buyer_email(named)
-            || self.action == ChangeAction::SetBuyerAndRecall;
+        let recalls = self.action == ChangeAction::SetBuyerAndRecall;
+        let is_outdated = self.old_address != buyer_email(named) || recalls;
+        let goes_to_account = recalls && !Owner::of(named).is_organiser();
+        let has_recipient = buyer_email(named).is_some() || goes_to_account;
         let needs_link = is_open_renewal(named) && self.by != named.user;
         match self.sold().next_back().or(needs_link.then_some(&named.booking)) {
-            Some(subject) if is_outdated && buyer_email(named).is_some() => {
+            Some(subject) if is_outdated && has_recipient => {
                 notify::purchases::send_tickets(app, subject.id, self.key, delivery).await
             }
             Some(_) | None => Ok(()),

@@ -51,6 +51,8 @@ pub struct BuyerRequest<'a> {
     /// `None` erases the buyer.
     pub buyer: Option<&'a Buyer>,
     pub correction: Option<Correction>,
+    /// The address of the buyer's account, if the tickets went there because the named booking has no address.
+    pub account_address: Option<&'a str>,
 }
 
 /// The part of a [`BuyerRequest`] that concerns one booking.
@@ -60,6 +62,8 @@ pub struct BuyerChange {
     pub before: StoredOrder,
     pub buyer: Option<Buyer>,
     pub correction: Option<Correction>,
+    /// Like [`BuyerRequest::account_address`], for this booking.
+    pub account_address: Option<String>,
     pub is_by_staff: bool,
     pub is_named: bool,
 }
@@ -72,6 +76,27 @@ impl BuyerChange {
             (Some(_), Some(Correction::RecallTickets)) => ChangeAction::SetBuyerAndRecall,
             (Some(_), Some(_)) => ChangeAction::SetBuyerKeepingCodes,
         }
+    }
+
+    /// True if the change recalls the tickets to the buyer's account, and names no address.
+    pub fn recalls_to_account(&self) -> bool {
+        self.action() == ChangeAction::SetBuyerAndRecall
+            && self.account_address.is_some()
+            && self.buyer.as_ref().is_some_and(|buyer| buyer.email.is_empty())
+    }
+
+    /// Returns the address of the buyer's account, if the tickets go to another one after the change.
+    pub(super) fn replaced_account_address(&self) -> Option<&str> {
+        let new = self.buyer.as_ref()?.email.as_str();
+        self.account_address.as_deref().filter(|&old| !new.is_empty() && new != old)
+    }
+
+    /// A recall has to name a buyer. This step removes them again, so that the booking shows its account as before.
+    fn step_after_recall(&self) -> Option<Step> {
+        let order = &self.before;
+        let is_unwanted = order.extras.buyer.is_none() || self.buyer == Some(Buyer::default());
+        (self.recalls_to_account() && is_unwanted)
+            .then(|| Step::new(order.id, order.user.into(), Command::SetBuyer(None)))
     }
 
     /// Returns the other people who hold tickets of the booking, if the change recalls them.
@@ -124,14 +149,20 @@ impl Purchase {
         // those of its dates that have the buyer change at once.
         let reaches_all =
             named.state.was_sold() || (request.buyer.is_none() && named.ledger.season.is_some());
-        // An interrupted attempt may have given a booking the new address already.
-        let new_address = request.buyer.map(|buyer| buyer.email.as_str());
-        let has_new_address = |order| new_address.is_some() && buyer_email(order) == new_address;
+        // An interrupted attempt may have given a booking the new address already, or the account's on the way there.
+        let new_address =
+            request.buyer.map(|buyer| buyer.email.as_str()).filter(|address| !address.is_empty());
+        let was_reached = |order: &StoredOrder| {
+            let address = buyer_email(order);
+            new_address.is_some()
+                && address.is_some()
+                && (address == new_address || address == request.account_address)
+        };
         let others = self
             .bookings()
             .filter(|order| order.id != named.id)
             .filter(|order| reaches_all || is_offered_with_buyer(order))
-            .filter(|&order| self.have_same_buyer(order, named) || has_new_address(order))
+            .filter(|&order| self.have_same_buyer(order, named) || was_reached(order))
             .filter(|order| self.is_open_to(actor, named, order));
 
         let parts: Vec<_> = others
@@ -172,12 +203,20 @@ impl Purchase {
             !order.desk && order.extras.buyer.is_none() && self.had_address(order, &buyer.email);
 
         let mut steps = Vec::new();
+        if let Some(address) = part.replaced_account_address() {
+            // The cluster replaces codes only together with an address that the booking has.
+            let of_account = Buyer { email: address.to_owned(), ..buyer.clone() };
+            steps.push(Step::new(order.id, order.user.into(), Command::SetBuyer(Some(of_account))));
+        }
+
         if let Some(correction) = part.correction {
-            if replaces_deleted && !order.access.address_deleted {
+            let lacks_buyer = part.recalls_to_account() && order.extras.buyer.is_none();
+            if lacks_buyer || (replaces_deleted && !order.access.address_deleted) {
                 steps.push(set_as(order.user.into()));
             }
             let correct = Command::CorrectBuyer(buyer.clone(), correction);
             steps.push(Step::new(order.id, Principal::seller(actor.user), correct));
+            steps.extend(part.step_after_recall());
         } else if replaces_deleted {
             // The seller tries first, so that the audit names them. The second step then changes nothing.
             steps.push(set_as(actor.principal_for(order)).optional());
@@ -326,7 +365,13 @@ impl BuyerRequest<'_> {
 
         let buyer =
             self.buyer.map(|new| changed_buyer(order, self.before.extras.buyer.as_deref(), new));
-        BuyerChange { before: order.clone(), buyer, correction, is_by_staff, is_named }
+
+        let goes_to_account =
+            buyer_email(order).is_none() && Owner::of(order) == Owner::of(self.before);
+        let account_address = self.account_address.filter(|_| goes_to_account).map(str::to_owned);
+
+        let before = order.clone();
+        BuyerChange { before, buyer, correction, account_address, is_by_staff, is_named }
     }
 }
 
@@ -346,6 +391,11 @@ pub(super) fn changed_buyer(order: &StoredOrder, old: Option<&Buyer>, new: &Buye
 }
 
 impl PurchaseChange {
+    /// Completes `parts` that the root has decided. Only a recall to an account leaves anything to do.
+    pub fn after_recall(parts: &[BuyerChange]) -> Self {
+        Self::in_parts(parts.iter().filter_map(BuyerChange::step_after_recall).collect())
+    }
+
     /// Gives its buyer to a hold that was just made, and so is linked to nothing.
     pub fn first_buyer(hold: &Booking, buyer: Buyer) -> Self {
         let set = Command::SetBuyer(Some(buyer));

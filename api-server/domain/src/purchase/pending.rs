@@ -84,7 +84,13 @@ impl Purchase {
         let named = self.named();
         let is_first_buyer =
             |buyer: &Buyer| named.extras.buyer.is_none() && !self.had_address(named, &buyer.email);
-        if !named.desk && named.user != actor.user && buyer.is_some_and(is_first_buyer) {
+        let stays_with_account =
+            parts.iter().any(|part| part.is_named && part.recalls_to_account());
+        if !named.desk
+            && named.user != actor.user
+            && !stays_with_account
+            && buyer.is_some_and(is_first_buyer)
+        {
             let (code, seats, detail) = (ErrorCode::NotAllowed, Vec::new(), String::new());
             return Err(Refusal { code, limit: 0, seats, detail, at: None });
         }
@@ -97,8 +103,12 @@ impl Purchase {
                 && !part.before.access.address_deleted
                 && history.any(|earlier| earlier.access.address_deleted)
         };
+        // Nor does a booking know the address of its account.
+        let had_other_address = |part: &BuyerChange| {
+            has_forgotten_address(part) || part.replaced_account_address().is_some()
+        };
         let renews = buyer.is_some_and(|buyer| !buyer.email.is_empty())
-            && parts.iter().any(has_forgotten_address);
+            && parts.iter().any(had_other_address);
 
         let targets = parts.iter().map(|part| target_of(part, renews)).collect();
         Ok(self.begin((actor.user, actor.by_link), buyer.cloned(), targets, decision))

@@ -50,7 +50,7 @@ pub(crate) struct NewBuyer {
     /// that went to the old one. The default is the organisation's `keepCodes`.
     keep_codes: Option<bool>,
     /// Only in `PUT /bookings/{bookingId}/buyer`, for managers: unused tickets that were sent on return to the buyer, and
-    /// all get new codes. Their holders are told.
+    /// all get new codes. Their holders are told. If the tickets go to an account, send its address or none.
     recall_tickets: Option<bool>,
 }
 
@@ -76,10 +76,10 @@ impl NewBuyer {
 ///
 /// Applies to guest bookings and to bookings sold at the desk or by telephone. The buyer's details are visible only to
 /// the event's sellers and the buyer, are not part of the audit trail, and can be deleted. If an email address is added
-/// after the sale, the tickets are sent to it. If it replaces another, the unused tickets get new codes, and the link in
-/// earlier emails stops working. An address that is replaced or left out is told so. The other bookings of
-/// the purchase change too, if they have the same buyer. If a further date of an unpaid renewal has no buyer, the booking
-/// of its first date is changed and returned.
+/// after the sale, the tickets are sent to it. If it replaces another, or that of the buyer's account, the unused tickets
+/// get new codes, and the link in earlier emails stops working. An address that is removed from the booking is told so.
+/// The other bookings of the purchase change too, if they have the same buyer. If a further date of an unpaid renewal has no
+/// buyer, the booking of its first date is changed and returned.
 ///
 /// Guests can correct their own details before they pay. The response then has a new `orderToken`. While transfers
 /// are off, only staff can set another name or email address after the payment.
