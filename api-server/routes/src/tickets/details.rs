@@ -49,7 +49,8 @@ struct TransferView {
 
 /// Transfer a ticket to another user.
 ///
-/// The ticket's old QR code stops working. For a friend who may have no account, use `send` instead.
+/// The ticket's old QR code stops working. For a friend who may have no account, use `send` instead. Do so too for
+/// the clerk who sold the ticket at the desk, whose account gets `user-not-found`.
 #[utoipa::path(post, path = "/tickets/{ticketId}/transfer", tag = "tickets", request_body = TicketTransfer,
     responses((status = 200, description = "The ticket has a new holder", body = TransferView),
         (status = 403, description = "not-allowed: the organiser has turned transfers off"),

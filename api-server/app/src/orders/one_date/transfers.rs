@@ -1,6 +1,7 @@
 //! Gives a ticket to another user or an email address, and takes it back.
 
 use api_base::problem::Problem;
+use api_domain::owner::Owner;
 use api_domain::purchase::{DateCommand, has_links};
 use api_domain::ticket::Action;
 use rowlock_client::people::UserKind;
@@ -83,7 +84,7 @@ async fn transfer_to_user(
     }
     // Only the ticket's holder learns whether the recipient has an account. A holder can't probe
     // freely, because naming an existing account transfers the ticket.
-    let to = match find_recipient(app, recipient).await {
+    let to = match find_recipient(app, named.holding.order.owner, recipient).await {
         Err(problem) if !holds && problem.code() == ErrorCode::UserNotFound => {
             return Err(Problem::ticket_not_found());
         }
@@ -135,23 +136,32 @@ pub(crate) async fn was_sent_by(
     app.idempotency_cache.is_request_of(&app.inventory, subject, request.key(), at).await
 }
 
-async fn find_recipient(app: &App, to: Recipient<'_>) -> Result<UserId, Problem> {
+/// Returns the user who can hold a ticket of an order of `owner`.
+async fn find_recipient(app: &App, owner: Owner, to: Recipient<'_>) -> Result<UserId, Problem> {
     let missing = |field: &str, detail: &str| {
         Problem::new(ErrorCode::UserNotFound, detail).with("field", json!(field))
     };
-    match to {
+    let (field, user) = match to {
         Recipient::UserId(name) if name.trim().is_empty() || name.len() > USER_BYTES_MAX => {
-            Err(Problem::field("userId", format!("must have 1 to {USER_BYTES_MAX} bytes")))
+            return Err(Problem::field("userId", format!("must have 1 to {USER_BYTES_MAX} bytes")));
         }
         Recipient::UserId(name) => {
             let user = existing_user(app, subject::user_id(name)).await?;
-            user.ok_or_else(|| missing("userId", "there is no account with this id"))
+            ("userId", user.ok_or_else(|| missing("userId", "there is no account with this id"))?)
         }
         Recipient::VerifiedEmail(email) => {
             let detail = "no account has this verified email address; ask the recipient to register and verify it";
-            user_by_verified_email(app, email).await?.ok_or_else(|| missing("email", detail))
+            let user = user_by_verified_email(app, email).await?;
+            ("email", user.ok_or_else(|| missing("email", detail))?)
         }
+    };
+
+    // In a desk sale, the clerk's id stands for the buyer, who would get the ticket.
+    if owner == (Owner::Desk { clerk: user }) {
+        let detail = "the account that sold a ticket at the desk can't hold it; send the ticket to the email address instead";
+        return Err(missing(field, detail));
     }
+    Ok(user)
 }
 
 /// Returns `user` if that user exists; a ticket sent to a mistyped id would be lost. Users of an
