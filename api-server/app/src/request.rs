@@ -97,6 +97,11 @@ impl Request {
         )
     }
 
+    /// Returns the request that records who has sent a ticket to a friend, before that friend is deleted.
+    pub(crate) fn of_former_friend(friend: rowlock_proto::UserId) -> Self {
+        Self::from_router(&friend.to_string(), "keep a friend's sender".to_owned(), None)
+    }
+
     /// Returns a request that erases the buyer of a purchase for which nobody has asked directly.
     pub(crate) fn of_erasure(booking: BookingId) -> Self {
         Self::from_router(&booking.to_string(), "erase a buyer".to_owned(), None)

@@ -13,6 +13,7 @@
 
 pub mod booking_pages;
 pub mod find;
+pub mod friend;
 pub mod holding;
 pub mod load;
 pub mod max_age;

@@ -129,7 +129,7 @@ pub(crate) async fn delete_buyers_of_account(app: &App, user: UserId) -> Result<
 
     if let Some(email) = &email {
         for friend in friends::with_address(app, email).await? {
-            friends::forget_if_friend(app, friend).await?;
+            Box::pin(friends::forget_keeping_sender(app, friend)).await?;
         }
     }
     for address in addresses {

@@ -13,19 +13,22 @@
 //! - The friend enters while the sender takes the ticket back: whichever comes first in the log wins.
 //! - The buyer tries to take back a ticket that a later holder sent: only the sender on record may.
 //! - The friend later opens an account, and exports or deletes it: an index finds the friends with its address.
+//!   Their senders stay on record, since a deleted address leaves the ticket valid.
 
 use api_base::problem::Problem;
 use api_domain::legacy::FRIEND_ADDRESS_BYTES_MAX;
 use api_domain::purchase::DateCommand;
 use api_domain::ticket::{Refusal, Ticket};
-use rowlock_client::Error;
 use rowlock_client::people::UserKind;
 use rowlock_client::types::{Booking, EventId, Position, UserId};
+use rowlock_client::{CLUSTER, Error};
 use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::former_friend::SENDER;
 use rowlock_facts::attributes::keys::friend_index::FRIENDS;
-use rowlock_facts::attributes::names::FriendIndex;
+use rowlock_facts::attributes::names::{FormerFriend, FriendIndex};
 
 use crate::access::find::optional;
+use crate::access::friend::Friend;
 use crate::app::{App, Call};
 use crate::delivery::email_queue::Recipient;
 use crate::limits::rate_limit::{self, Policy};
@@ -33,26 +36,10 @@ use crate::purchase::apply_to_date;
 use crate::request::Request;
 use crate::tickets::transfer_rule;
 
-/// The holder of a ticket that was sent to an address without an account.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Friend {
-    pub id: UserId,
-    pub sender: UserId,
-    pub address: String,
-}
-
-/// Returns the friend with this id; `None` for other users.
-async fn find(app: &App, id: UserId) -> Result<Option<Friend>, Problem> {
-    let kind = optional(app.inventory.person(id).await)?.map(|found| found.value.kind);
-    let Some(UserKind::Friend { sender, address }) = kind else { return Ok(None) };
-    Ok(Some(Friend { id, sender, address }))
-}
-
-async fn set_indexed(app: &App, friend: &Friend, is_listed: bool) -> Result<(), Error> {
-    let Friend { id, address, .. } = friend;
-    let patch = Patch::default().set_flag(FRIENDS.of(id), is_listed);
-    let key = Request::of_friend(*id, is_listed).key();
-    match app.set_attributes(FriendIndex::of(address, *id), patch, *id, key).await {
+async fn set_indexed(app: &App, id: UserId, address: &str, is_listed: bool) -> Result<(), Error> {
+    let patch = Patch::default().set_flag(FRIENDS.of(&id), is_listed);
+    let key = Request::of_friend(id, is_listed).key();
+    match app.set_attributes(FriendIndex::of(address, id), patch, id, key).await {
         // Tickets are also sent under version 1, which has no attributes, and when the index is full.
         Err(Error::Refused(_)) => Ok(()),
         set => set,
@@ -78,12 +65,12 @@ pub async fn sent_by(
     if ticket.is_with_buyer() || holder == sender {
         return Ok(None);
     }
-    Ok(find(app, holder).await?.filter(|friend| friend.sender == sender))
+    Ok(Friend::find(app, holder).await?.filter(|friend| friend.sender == sender))
 }
 
-/// Returns the address without an account to which the buyer has sent a ticket. A failed read leaves it out.
-pub async fn address_sent_to(app: &App, ticket: Ticket<'_>) -> Option<String> {
-    Some(Box::pin(sent_by(app, ticket.booking.user, ticket)).await.ok()??.address)
+/// Returns the friend to whom the buyer has sent a ticket. A failed read leaves them out.
+pub async fn sent_by_buyer(app: &App, ticket: Ticket<'_>) -> Option<Friend> {
+    Box::pin(sent_by(app, ticket.booking.user, ticket)).await.ok()?
 }
 
 /// Sends a ticket from its holder to an address.
@@ -104,7 +91,7 @@ pub(crate) async fn send(
     let version = place.version();
     count_transfer(app, ticket).await?;
     let friend = app.inventory.add_friend(ticket.id(), version, sender, address).await?;
-    set_indexed(app, &Friend { id: friend, sender, address: address.to_owned() }, true)
+    set_indexed(app, friend, address, true)
         .await
         .map_err(|error| Problem::from(error).after_side_effect())?;
     let id = booking.id;
@@ -146,13 +133,25 @@ pub(crate) async fn take_back(
 
 /// Deletes a user with their address, if it is a friend.
 pub(crate) async fn forget_if_friend(app: &App, user: UserId) -> Result<(), Problem> {
-    if let Some(friend) = find(app, user).await? {
+    let kind = optional(app.inventory.person(user).await)?.map(|found| found.value.kind);
+    if let Some(UserKind::Friend { address, .. }) = kind {
         app.email_queue.erase(&app.inventory, Recipient::User(user)).await?;
         app.inventory.delete_user(user).await?;
         app.inventory.forget_user_list(user).await?;
-        set_indexed(app, &friend, false).await?;
+        set_indexed(app, user, &address, false).await?;
     }
     Ok(())
+}
+
+/// Deletes a friend who may still hold their ticket, so that its sender can still take it back.
+pub(crate) async fn forget_keeping_sender(app: &App, id: UserId) -> Result<(), Problem> {
+    if let Some(friend) = Friend::find(app, id).await? {
+        let patch = Patch::default().set(SENDER, friend.sender);
+        let key = Request::of_former_friend(id).key();
+        // A refusal must not keep the address from being deleted.
+        optional(app.set_attributes(FormerFriend::of(id), patch, CLUSTER, key).await)?;
+    }
+    forget_if_friend(app, id).await
 }
 
 /// A failure is only logged, since the ticket is where it belongs.

@@ -81,7 +81,7 @@ pub(crate) fn ticket_views<'a>(
 /// Adds the addresses to which the buyer has sent these tickets. A failed read leaves them out.
 pub(crate) async fn add_friends(app: &App, booking: &Booking, tickets: &mut [TicketView]) {
     for (view, ticket) in tickets.iter_mut().zip(Ticket::as_stored(booking)) {
-        view.sent_to = friends::address_sent_to(app, ticket).await;
+        view.sent_to = friends::sent_by_buyer(app, ticket).await.and_then(|friend| friend.address);
     }
 }
 

@@ -231,7 +231,7 @@ async fn confirmed(
     let mut cards = Vec::new();
     for ticket in order.tickets() {
         let mut card = Card::new(app, ticket.in_context(&context), layout, booking.user);
-        card.sent_to = friends::address_sent_to(app, ticket).await;
+        card.sent_to = friends::sent_by_buyer(app, ticket).await;
         cards.push(card);
     }
     // The codes to show at the door come first.

@@ -1,5 +1,6 @@
 //! Tickets as cards with their codes. On a phone they lie side by side, so that a door sees one code at a time.
 
+use api_app::access::friend::Friend;
 use api_app::app::App;
 use api_app::layout::{Layout, SeatLabel};
 use api_app::tickets::downloads::why_no_code;
@@ -31,8 +32,8 @@ pub(crate) struct Card<'a> {
     is_test: bool,
     /// The image of the code, if the viewer may be shown it.
     pub(crate) code: Option<String>,
-    /// The address from which the viewer can take the ticket back.
-    pub(crate) sent_to: Option<String>,
+    /// The friend from whom the viewer can take the ticket back.
+    pub(crate) sent_to: Option<Friend>,
 }
 
 impl<'a> Card<'a> {
@@ -165,7 +166,8 @@ impl Tickets<'_> {
 }
 
 fn missing_code_text(printer: &Printer, card: &Card<'_>) -> String {
-    match (card.status, &card.sent_to) {
+    let address = card.sent_to.as_ref().and_then(|friend| friend.address.as_ref());
+    match (card.status, address) {
         (TicketStatus::Transferred, Some(address)) => t!("Sent to {0}", address),
         (TicketStatus::Transferred, None) => t!("Sent to a friend").to_owned(),
         _ => template::to_sentence(why_no_code(&printer.event, &printer.booking).1),

@@ -41,7 +41,7 @@ pub(crate) async fn show(
     With(mut visitor, named): With<Visitor, NamedTicket>,
 ) -> Result<Response, Problem> {
     if let Some(friend) = transfers::friend_of(&call.app, &named).await? {
-        return sent_page(&call, visitor, &named, &friend.address).await;
+        return sent_page(&call, visitor, &named, friend.address.as_deref()).await;
     }
     let ticket = downloads::to_show(&call.app, &named).await?.id();
     let Holding { order: ref booking, holder, .. } = named.holding;
@@ -78,7 +78,7 @@ pub(crate) async fn send_form(
     With(visitor, named): With<Visitor, NamedTicket>,
 ) -> Result<Response, Problem> {
     if let Some(friend) = transfers::friend_of(&call.app, &named).await? {
-        return sent_page(&call, visitor, &named, &friend.address).await;
+        return sent_page(&call, visitor, &named, friend.address.as_deref()).await;
     }
     send_page(&call, visitor, &named).await
 }
@@ -150,14 +150,16 @@ async fn sent_page(
     Call { app, caller, .. }: &Call,
     mut visitor: Visitor,
     named: &NamedTicket,
-    address: &str,
+    address: Option<&str>,
 ) -> Result<Response, Problem> {
     let booking = &named.holding.order;
     let event = app.cached_event(booking.event).await?;
     visitor.brand = app.brand(event.spec.organisation).await;
     let title = t!("Ticket sent");
     let card = html! {
-        p.notice role="status" { (t!("We have sent your ticket for {0} to {1}.", event.spec.name, address)) }
+        @if let Some(address) = address {
+            p.notice role="status" { (t!("We have sent your ticket for {0} to {1}.", event.spec.name, address)) }
+        }
         p { (t!("It has a new code. The one that you had no longer works.")) }
         a.button.main href=(tickets_path(caller, booking)) { (t!("Back to your tickets")) }
         (ticket_cards::take_back_form(&visitor, &named.ticket()?))

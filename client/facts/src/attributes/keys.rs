@@ -147,6 +147,12 @@ table! {
             1_500 => "dropped=1500";
     }
 
+    mod former_friend for names::FormerFriend {
+        /// The user who sent the ticket, and can take it back.
+        SENDER: Key<UserId> = ("sender", plain()), Kept, NotCopied, Unchanged,
+            UserId(7) => "sender=usr-00000000000000000000000007";
+    }
+
     mod friend_index for names::FriendIndex {
         FRIENDS: Family<UserId, ()> = ("", plain(), ONE), WithUser, NotCopied, Unchanged,
             (UserId(7), ()) => "usr-00000000000000000000000007=1";

@@ -28,6 +28,8 @@ names! {
     BrandName = "slug or host";
     /// The emails of an event, or those of a seller that name no event.
     EmailBacklog = "email-backlog";
+    /// A friend whose address was deleted while they held a ticket.
+    FormerFriend = "former-friend";
     /// A part of the index from an email address to the friends who have it.
     FriendIndex = "friends";
     /// The latest changes of a hall's seating plan.
@@ -72,6 +74,12 @@ impl BrandName {
 
     pub fn host(host: &str) -> Self {
         Self(hash("host", host))
+    }
+}
+
+impl FormerFriend {
+    pub fn of(friend: UserId) -> Self {
+        Self(hash(Self::KIND, friend))
     }
 }
 

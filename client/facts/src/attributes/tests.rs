@@ -71,6 +71,7 @@ fn names_have_their_golden_kinds_and_texts() {
     check(names::BrandName::slug("quay"), "slug", "quay");
     check(names::BrandName::host("example.org"), "host", "example.org");
     check(names::EmailBacklog::of(0xab), "email-backlog", "ab");
+    check(names::FormerFriend::of(UserId(7)), "former-friend", user);
     check(names::FriendIndex::of("a@example.org", UserId(27)), "friends", "11 a@example.org");
     check(names::HallRecord::of(VenueId(7)), "hall", "ven-00000000000000000000000007");
     check(names::IdentityLink::of(names::IdentityLink::id_of(subject)), "oidc", subject);

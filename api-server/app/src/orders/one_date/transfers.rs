@@ -10,14 +10,14 @@ use rowlock_client::{Answered, Error, key, subject};
 use rowlock_proto::ErrorCode;
 use serde_json::json;
 
+use crate::access::friend::Friend;
 use crate::access::holding::NamedTicket;
 use crate::app::{App, Call};
 use crate::auth::{emails, person};
 use crate::caches::idempotency::transfer_key;
 use crate::orders::pending_changes::current_order;
 use crate::purchase::apply_to_date;
-use crate::tickets::friends::{self, Friend};
-use crate::tickets::transfer_rule;
+use crate::tickets::{friends, transfer_rule};
 
 /// Maximum bytes of a recipient's user id.
 const USER_BYTES_MAX: usize = 255;
@@ -227,7 +227,8 @@ async fn send_to_address(
     address: &str,
 ) -> Result<Position, Problem> {
     named.sender(&call.caller)?;
-    if friend_of(&call.app, named).await?.is_some_and(|friend| friend.address == address) {
+    let sent_to = friend_of(&call.app, named).await?.and_then(|friend| friend.address);
+    if sent_to.as_deref() == Some(address) {
         return Ok(named.holding.at);
     }
     let ticket = named.ticket_for(Action::Send)?;
@@ -251,8 +252,10 @@ pub async fn take_back(call: &Call, named: &NamedTicket) -> Result<(), Problem> 
     let friend = friend_of(&call.app, named).await?.ok_or_else(Problem::ticket_not_found)?;
     let event = call.app.cached_event(ticket.booking.event).await?;
     friends::take_back(call, ticket, &friend).await?;
-    let by_staff = named.holding.order.owner.is_organiser();
-    emails::send_taken_back(&call.app, friend.address, &event, by_staff);
+    if let Some(address) = friend.address {
+        let by_staff = named.holding.order.owner.is_organiser();
+        emails::send_taken_back(&call.app, address, &event, by_staff);
+    }
     Ok(())
 }
 
