@@ -10,21 +10,22 @@ use rowlock_client::types::{Booking, Event, TicketId, UserId};
 use rowlock_client::{Answered, CLUSTER, Position};
 use rowlock_proto::ErrorCode;
 
+use crate::access::friend::Friend;
 use crate::access::{Permission, booking_of_ticket, find, is_allowed_for_event, load, purchases};
 use crate::app::App;
 use crate::app::attributes::Attributes;
 use crate::identity::caller::Caller;
-/// Returns the user whose tickets of a booking the caller may use. That is the caller, except for a desk sale: all who
+
+/// Returns the user for whom the caller acts on a booking. That is the caller, except for a desk sale: all who
 /// may sell for its event stand for its clerk, and a clerk who may not stands for nobody. They also stand for a
 /// subscriber who paid them and has no email address.
-async fn holder(app: &App, caller: &Caller, order: &StoredOrder) -> Result<UserId, Problem> {
-    let owner = Owner::of(order);
-    let is_clerk = owner.claim_of(caller.user) == Claim::WhileSeller;
-    let has_own_ticket = !is_clerk && Ticket::as_stored(order).any(|it| it.holder() == caller.user);
-    if caller.order.is_some() || has_own_ticket {
+async fn acts_for(app: &App, caller: &Caller, order: &StoredOrder) -> Result<UserId, Problem> {
+    if caller.order.is_some() {
         return Ok(caller.user);
     }
 
+    let owner = Owner::of(order);
+    let is_clerk = owner.claim_of(caller.user) == Claim::WhileSeller;
     let is_desk_sale =
         owner.is_organiser() || selling_clerk(order, &order.ledger) == Some(caller.user);
     let may_lack_link = order.user != caller.user
@@ -39,6 +40,40 @@ async fn holder(app: &App, caller: &Caller, order: &StoredOrder) -> Result<UserI
 
     let is_served = is_desk_sale || purchases::of(app, order.clone()).await?.is_served_by_desk();
     Ok(if is_served { order.user } else { caller.user })
+}
+
+/// Returns the user whose tickets of a booking the caller uses. A seller who holds some gets their own.
+async fn user_of_order(app: &App, caller: &Caller, order: &StoredOrder) -> Result<UserId, Problem> {
+    let is_clerk = Owner::of(order).claim_of(caller.user) == Claim::WhileSeller;
+    let has_own_ticket = !is_clerk && Ticket::as_stored(order).any(|it| it.holder() == caller.user);
+    if has_own_ticket { Ok(caller.user) } else { acts_for(app, caller, order).await }
+}
+
+/// Returns the user for whom the caller acts on one ticket. A seller may also hold tickets of the order, or have sent them on.
+async fn user_of_ticket(
+    app: &App,
+    caller: &Caller,
+    order: &StoredOrder,
+    id: TicketId,
+) -> Result<UserId, Problem> {
+    let holder = last_holder(order, id.item().into());
+    let is_with_buyer = holder == order.user;
+    if holder == caller.user && !is_with_buyer {
+        return Ok(caller.user);
+    }
+
+    let user = acts_for(app, caller, order).await?;
+    let stands_for_buyer = user == order.user && user != caller.user;
+    if is_with_buyer || !stands_for_buyer {
+        return Ok(user);
+    }
+
+    // The sender of a ticket in an account is unknown. Sellers transfer only imported tickets in the buyer's name.
+    let was_sent_by_buyer = match Box::pin(Friend::find(app, holder)).await? {
+        Some(friend) => friend.sender == order.user,
+        None => Owner::of(order) == Owner::Imported,
+    };
+    Ok(if was_sent_by_buyer { order.user } else { caller.user })
 }
 
 /// An order, and the user whose tickets of it the caller may use.
@@ -57,9 +92,8 @@ impl Holding {
     async fn load(
         app: &App,
         found: Answered<StoredOrder>,
-        caller: &Caller,
+        holder: UserId,
     ) -> Result<Self, Problem> {
-        let holder = holder(app, caller, &found.value).await?;
         let attributes = found.value.related.as_ref().map(|it| it.attributes.clone());
         let (Answered { value: order, at }, event) = load::order_with_event(app, found).await?;
         Ok(Self { order, holder, at, event, attributes })
@@ -71,11 +105,26 @@ impl Holding {
         found: Answered<StoredOrder>,
         caller: &Caller,
     ) -> Result<Self, Problem> {
-        let found = Self::load(app, found, caller).await?;
+        let user = user_of_order(app, caller, &found.value).await?;
+        let found = Self::load(app, found, user).await?;
         let Self { order, holder, .. } = &found;
         let has_part = order.user == *holder
             || order.extras.tickets.iter().any(|it| it.holder == Some(*holder));
         if has_part { Ok(found) } else { Err(Problem::booking_not_found()) }
+    }
+
+    /// Turns to the buyer's tickets, for a seller who may also hold some of the order.
+    pub async fn serve_buyer(&mut self, app: &App, caller: &Caller) -> Result<(), Problem> {
+        if self.holder == self.order.user {
+            return Ok(());
+        }
+
+        let stored = app.inventory.order(self.order.id).await?.value;
+        if acts_for(app, caller, &stored).await? != stored.user {
+            return Err(Problem::booking_not_found());
+        }
+        self.holder = stored.user;
+        Ok(())
     }
 
     /// Returns the holder's tickets that may be shown. Without any, only the buyer learns that the order exists.
@@ -109,7 +158,8 @@ impl NamedTicket {
             Some(read) => *read,
             None => find::order_of_ticket(app, id).await?,
         };
-        Ok(Self { id, holding: Holding::load(app, found, caller).await? })
+        let user = user_of_ticket(app, caller, &found.value, id).await?;
+        Ok(Self { id, holding: Holding::load(app, found, user).await? })
     }
 
     /// Finds a ticket that the caller holds, or held until it was refunded.

@@ -68,6 +68,7 @@ pub(crate) async fn download_ticket(
 /// sellers.
 #[utoipa::path(get, path = "/bookings/{bookingId}/download", tag = "bookings",
     params(("format" = Option<values::BookingFormat>, Query, description = "pdf by default"),
+        ("atDesk" = Option<bool>, Query, description = "For sellers: act on the buyer's tickets, even if the caller holds other tickets of the booking"),
         ("paper" = Option<values::Paper>, Query, description = "a4 by default")),
     responses((status = 200, description = "The tickets", content(
             (FileBytes = "application/pdf"), (String = "text/calendar"))),
@@ -75,9 +76,13 @@ pub(crate) async fn download_ticket(
         (status = 422, description = "invalid: unknown format or paper size")))]
 pub(crate) async fn download_booking(
     call: Call,
-    holding: Holding,
+    mut holding: Holding,
     query: Query,
 ) -> Result<Response, Problem> {
+    if query.flag("atDesk")? {
+        Box::pin(holding.serve_buyer(&call.app, &call.caller)).await?;
+    }
+
     downloads::of_order(&call.app, &holding, Document::from_query(&query)?)
         .await
         .map(reply::download)

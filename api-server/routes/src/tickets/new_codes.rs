@@ -4,6 +4,7 @@ use api_app::access::holding::Holding;
 use api_app::app::Call;
 use api_app::orders::new_codes;
 use api_base::problem::Problem;
+use api_base::query::Query;
 use api_http::reply;
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -29,10 +30,19 @@ endpoints! {
 /// For an open renewal, it replaces the link and emails the offer again. That needs cluster version 4, and the old token
 /// can't repeat it.
 #[utoipa::path(post, path = "/bookings/{bookingId}/new-codes", tag = "tickets",
+    params(("atDesk" = Option<bool>, Query, description = "For sellers: act on the buyer's tickets, even if the caller holds other tickets of the booking")),
     responses((status = 200, description = "The booking with its tickets", body = BookingView),
         (status = 409, description = "booking-state-conflict: the caller has no ticket of it whose code can be replaced; upgrade-not-finalized"),
         (status = 429, description = "rate-limited")))]
-pub(crate) async fn create(call: Call, holding: Holding) -> Result<Response, Problem> {
+pub(crate) async fn create(
+    call: Call,
+    mut holding: Holding,
+    query: Query,
+) -> Result<Response, Problem> {
+    if query.flag("atDesk")? {
+        Box::pin(holding.serve_buyer(&call.app, &call.caller)).await?;
+    }
+
     let renewed = new_codes::renew(&call, &holding).await?;
     let mut view = order_view(&call.app, &call.caller, &renewed.order)
         .await

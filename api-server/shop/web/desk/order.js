@@ -165,7 +165,7 @@ async function renewCodes(booking) {
     booking.seasonId && cardsEndText(),
   ];
   if (!(await ask(t("New codes"), effects.filter(Boolean), { action: t("Replace the codes"), danger: true }))) return;
-  await api.post(`/bookings/${booking.bookingId}/new-codes`);
+  await api.post(`/bookings/${booking.bookingId}/new-codes?atDesk=true`);
   say(t("The tickets have new codes."));
   reload();
 }

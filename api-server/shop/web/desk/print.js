@@ -2,7 +2,7 @@
 
 import * as api from "../shared/api.js";
 
-export const printTickets = ({ bookingId }) => openPdf(`/bookings/${bookingId}/download`, { format: "pdf" });
+export const printTickets = ({ bookingId }) => openPdf(`/bookings/${bookingId}/download`, { format: "pdf", atDesk: true });
 
 /** Opens a PDF of the API; `path` is its path there. */
 export async function openPdf(path, query) {
