@@ -71,7 +71,7 @@ pub async fn set(
         return Ok((updated, Some(token)));
     }
 
-    let account_address = Box::pin(account_address(app, before)).await?;
+    let account_address = Box::pin(account_address(app, before, correction)).await?;
     let account_address = account_address.as_deref();
     if correction == Some(Correction::RecallTickets)
         && account_address == Some(buyer.email.as_str())
@@ -85,14 +85,22 @@ pub async fn set(
 }
 
 /// Returns the address of the account to which the tickets of a sold order went, since it has no address of its own.
-async fn account_address(app: &App, order: &StoredOrder) -> Result<Option<String>, Problem> {
+/// A verified address matters only for a recall: no stranger got its tickets, so another address need not replace them.
+async fn account_address(
+    app: &App,
+    order: &StoredOrder,
+    correction: Option<Correction>,
+) -> Result<Option<String>, Problem> {
     let went_to_account = order.state.was_sold() && buyer_email(order).is_none();
     let Some(user) = Owner::of(order).customer().filter(|_| went_to_account) else {
         return Ok(None);
     };
 
-    let account = find::optional(app.inventory.user(user).await)?;
-    Ok(account.map(|found| plain_address(&found.value.user.email)))
+    let Some(found) = find::optional(app.inventory.user(user).await)? else { return Ok(None) };
+
+    let is_recall = correction == Some(Correction::RecallTickets);
+    let matters = is_recall || app.inventory.account(user).await?.value.verified_ms == 0;
+    Ok(matters.then(|| plain_address(&found.value.user.email)))
 }
 
 /// Erases the buyer of a purchase that the caller owns or sells. An open renewal stays open, for the desk to sell.

@@ -189,6 +189,19 @@ async fn another_address_than_the_accounts_replaces_the_season_card() {
 }
 
 #[tokio::test]
+async fn another_address_than_a_verified_one_keeps_the_codes() {
+    let (server, event) = Server::with_event().await;
+    server.add_user("alice").await;
+    http!(server, "alice" POST "/users/me/verification" => success);
+    verify(&server, ALICE).await;
+    let paid = server.buy(&event, "alice").await;
+
+    http!(server, "alice" PUT "/bookings/{paid}/buyer" {"email": RIGHT} => 200);
+
+    check!(redeem(&server, paid.text_at("/tickets/0/code")).await => 200);
+}
+
+#[tokio::test]
 async fn accounts_own_address_keeps_the_codes() {
     let (server, event) = Server::with_event().await;
     server.add_user("alice").await;
