@@ -223,6 +223,56 @@ async fn p3_only_record_of_a_sale_survives_a_fork_and_every_repair() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn p3_old_copies_with_a_majority_are_suspended_and_doctor_keeps_the_sound_history() {
+    let theatre = Theatre::open(3).await;
+    let cluster = &theatre.cluster;
+    cluster.retry("verify");
+    for node in [1, 2, 3] {
+        cluster.kill(node);
+    }
+    for node in [2, 3] {
+        theatre.save_copy(node);
+        theatre.start(node);
+    }
+    theatre.start(1);
+    cluster.retry("verify");
+    let mut real_holds = Vec::new();
+    for seat in 0..4 {
+        real_holds.push(theatre.hold(1, seat).await);
+    }
+
+    for node in [1, 2, 3] {
+        cluster.kill(node);
+    }
+    for node in [2, 3] {
+        theatre.put_copy_back(node);
+        theatre.start(node);
+    }
+    for seat in 50..54 {
+        theatre.hold(2, seat).await;
+    }
+
+    theatre.start(1);
+    for node in [2, 3] {
+        cluster.logged(node, &["history-forked", "old copy"]);
+    }
+    let fork = eventually(|| cluster.first_fault(), |fault| fault["nodes"] == json!([2, 3]));
+    let steps = fork["steps"].to_string();
+    assert!(steps.contains("--prefer-node 1 rescue-1"), "{fork}");
+    assert!(!steps.contains("--discard-fork") && !steps.contains("accept-loss"), "{fork}");
+    cluster.run("node accept-loss 2 --yes").exits(1).says("node 1 runs with the other history");
+
+    cluster.run("backup create --from-survivor --prefer-node 1 rescue-1").exits(0);
+    cluster.stop();
+    let rescued = cluster.sibling("rescued");
+    rescued.up("--apis 0 --nodes 1 --restore rescue-1").exits(0);
+    assert_eq!(
+        stored_bookings(&rescued.client().await, &[theatre.event]).await,
+        real_holds.into_iter().collect()
+    );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn single_node_serves_nothing_until_its_file_is_back_or_the_loss_is_accepted() {
     let theatre = Theatre::open(1).await;
     let cluster = &theatre.cluster;
