@@ -1,6 +1,6 @@
 //! Tests of `src/accept_loss.rs`.
 
-use rowlock_cluster_admin::accept_loss::check_order;
+use rowlock_cluster_admin::accept_loss::{check_order, check_other_history};
 use rowlock_proto::v1;
 
 /// Accepts a node of three, each with the index at which its log ends and whether it is in doubt.
@@ -28,4 +28,19 @@ fn p3_majority_is_not_restored_without_the_node_that_has_most() {
 
     let refused = accept(2, [(5, false), (5, true), (8, true)]).unwrap_err().to_string();
     assert!(refused.contains("accept-loss 3` first"), "{refused}");
+}
+
+#[test]
+fn p3_fork_is_not_accepted_while_the_other_history_runs() {
+    let fork = v1::Fork { other_node: 1, is_old_copy: true, ..Default::default() };
+    let replica = v1::ReplicaStatus { last_log_index: 9, ..Default::default() };
+    let running = v1::StatusReply { replicas: vec![replica], ..Default::default() };
+
+    let refused = check_other_history(2, fork, Some(&running)).unwrap_err().to_string();
+    assert!(refused.contains("node 2 is an old copy"), "{refused}");
+    assert!(refused.contains("--prefer-node 1 rescue-1"), "{refused}");
+
+    let without_replicas = v1::StatusReply::default();
+    check_other_history(2, fork, Some(&without_replicas)).unwrap();
+    check_other_history(2, fork, None).unwrap();
 }

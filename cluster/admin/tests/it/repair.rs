@@ -1,7 +1,7 @@
 //! Tests of `src/repair.rs`.
 
 use rowlock_cluster_admin::members::View;
-use rowlock_cluster_admin::repair::{Step, step, to_discard};
+use rowlock_cluster_admin::repair::{Step, check_has_data, step, to_discard};
 
 use crate::fixture::view;
 
@@ -36,4 +36,18 @@ fn repair_is_done_when_every_wanted_replica_votes_in_a_new_store() {
     assert_eq!(step([0, 0], None), Step::Starting);
     assert_eq!(step([8, 0], Some(8)), Step::Copying { done: 1, all: 2, entries_missing: 0 });
     assert_eq!(step([8, 8], Some(8)), Step::Done);
+}
+
+#[test]
+fn wiped_node_of_a_shard_without_a_leader_is_not_called_undamaged() {
+    let mut view = view();
+    check_has_data(&view, 2).unwrap();
+
+    view.shards.remove(&1);
+    view.leaderless.insert(1, [1].into());
+    let refused = check_has_data(&view, 2).unwrap_err().to_string();
+    assert!(refused.contains("no data of shard 1") && refused.contains("no leader"), "{refused}");
+
+    check_has_data(&view, 1).expect("it has its data");
+    check_has_data(&view, 3).expect("the shard is not placed on it");
 }

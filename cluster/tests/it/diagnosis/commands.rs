@@ -275,11 +275,14 @@ fn closed_store_is_copied_here_before_it_is_saved() {
     };
     let in_doubt = v1::Suspension { data_dir: "/srv/it's/node".to_owned(), ..Default::default() };
 
-    let forked = v1::Suspension { fork: Some(v1::Fork::default()), ..in_doubt.clone() };
-    let steps = first_steps(suspend(forked), StepKind::Decision);
+    let kept_in_folder = |facts: &mut Facts| {
+        with_folder(facts);
+        both(facts, 3, |node| node.status.kept_stores = vec!["/srv/it's/node".into()]);
+    };
+    let steps = first_steps(kept_in_folder, StepKind::Decision);
     let fetch = split(&steps[0]);
     assert_eq!(split(&fetch[1][2]), [["sudo", "tar", "-C", "/srv/it's/node", "-cf", "-", "."]]);
-    assert!(steps[1].ends_with("--node-data node-3-node rescue-3 --context shop"), "{steps:?}");
+    assert!(steps[1].contains("--node-data node-3-node "), "{steps:?}");
 
     let repairable = v1::Suspension { can_be_repaired: true, ..in_doubt.clone() };
     let cures = first_steps(suspend(repairable), StepKind::Cure);
@@ -291,6 +294,51 @@ fn closed_store_is_copied_here_before_it_is_saved() {
 
     let kept = |facts: &mut Facts| both(facts, 3, |it| it.status.kept_stores = vec!["/k".into()]);
     check(kept, &["?store-kept 3"], "ssh h sudo tar -C /k -cf - . | tar -C node-3-k -xf -");
+}
+
+/// Suspends a node whose history differs from that of node 1.
+fn fork(facts: &mut Facts, node: u64, is_old_copy: bool, can_be_repaired: bool) {
+    let fork = Some(v1::Fork { other_node: 1, is_old_copy, ..Default::default() });
+    let suspension = v1::Suspension { fork, can_be_repaired, ..Default::default() };
+    both(facts, node, |it| it.status.suspension = Some(suspension.clone()));
+}
+
+#[test]
+fn p3_forked_majority_of_old_copies_leads_to_the_history_of_the_sound_node() {
+    let old_copies = |facts: &mut Facts| {
+        fork(facts, 2, true, false);
+        fork(facts, 3, true, false);
+    };
+    check(old_copies, &["history-forked 2 3"], "old copy of its data: nodes 2, 3");
+
+    let steps = first_steps(old_copies, StepKind::Decision);
+    let first = |text: &str| steps.iter().position(|step| step.contains(text));
+    let restore = first("backup restore").unwrap();
+    assert!(steps[restore].contains("restore rescue-1 "), "{steps:?}");
+    for node in 1..=3 {
+        let save = first(&format!("--prefer-node {node} rescue-{node}")).unwrap();
+        assert!(save < restore, "{steps:?}");
+    }
+    assert_eq!((first("--discard-fork"), first("accept-loss")), (None, None));
+}
+
+#[test]
+fn p3_forked_minority_is_discarded_only_as_a_choice_after_both_histories_are_saved() {
+    let steps = first_steps(|facts| fork(facts, 3, false, true), StepKind::Decision);
+    let first = |text: &str| steps.iter().position(|step| step.contains(text)).unwrap();
+
+    let saved = first("--prefer-node 1 rescue-1").max(first("--prefer-node 3 rescue-3"));
+    assert!(saved < first("restore rescue-3 "), "{steps:?}");
+    assert!(saved < first("node repair 3 --discard-fork"), "{steps:?}");
+}
+
+#[test]
+fn p3_node_in_doubt_beside_a_fork_waits_for_the_choice_of_a_history() {
+    let suspend = |facts: &mut Facts| {
+        fork(facts, 3, false, false);
+        both(facts, 2, |it| it.status.suspension = Some(v1::Suspension::default()));
+    };
+    check(suspend, &["history-forked 3", "store-in-doubt 2"], "Only if you have saved");
 }
 
 #[test]

@@ -2,7 +2,9 @@
 
 use rowlock_node::base::config::ClusterId;
 use rowlock_node::base::meta::{Layout, Map};
-use rowlock_node::health::integrity::repair::{Release, check_automatic, check_peers, release};
+use rowlock_node::health::integrity::repair::{
+    Release, check_automatic, check_peers, check_sender, release,
+};
 use rowlock_proto::{NodeId, v1};
 
 const HERE: NodeId = NodeId(3);
@@ -48,6 +50,7 @@ fn p3_repair_needs_a_healthy_majority_without_the_node() {
     refused(check(3, &[], |map| drop(map.stores.remove(&NodeId(2)))), "2 does not answer");
     refused(check(3, &[], |map| second(map).damaged_shards.push(1)), "2 is damaged too");
     refused(check(3, &[], |map| second(map).doubtful_shards.push(0)), "2 is halted, or differs");
+    refused(check(3, &[], |map| second(map).empty_shards.push(1)), "2 has no data of it");
     refused(check(3, &[20], |_| {}), "2 is being repaired");
     refused(check(3, &[], |map| drop(map.stores.insert(NodeId(2), None))), "earlier version");
     refused(check(2, &[], |_| {}), "1 healthy replicas of 2");
@@ -82,6 +85,25 @@ fn automatic_repair_waits_for_other_repairs_releases_and_forks() {
     );
     assert_eq!(obstacle(&[], |map| second(map).release.clear()), "node 2 runs another release");
     assert_eq!(obstacle(&[], fork), "the history of node 2 has forked");
+}
+
+#[test]
+fn p3_copy_of_a_node_cannot_order_the_repair_of_the_original() {
+    let order = |stores: &[u64], change: fn(&mut Map)| {
+        let mut found = Ok(());
+        check(5, &[], |map| {
+            change(map);
+            found = check_sender(map, NodeId(2), stores);
+        })
+        .unwrap();
+        found
+    };
+    let suspend = |map: &mut Map| second(map).suspension = Some(v1::Suspension::default());
+
+    order(&[7, 20], suspend).unwrap();
+    order(&[7, 20], |_| {}).expect_err("the original is sound");
+    order(&[7, 8], suspend).expect_err("the original is suspended, but another process asks");
+    order(&[7, 20], |map| drop(map.stores.remove(&NodeId(2)))).expect_err("it is stopped");
 }
 
 /// `shards` has the stores of each shard that has a leader.
