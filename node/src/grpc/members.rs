@@ -363,6 +363,8 @@ impl Service {
                 repair::check_peers(&map, NodeId(*node), |node| self.is_up(node))
                     .map_err(Status::failed_precondition)?;
                 if matches!(change, Change::RepairAutomatically(_)) {
+                    repair::check_sender(&map, NodeId(*node), stores)
+                        .map_err(Status::failed_precondition)?;
                     repair::check_automatic(&map, NodeId(*node))
                         .map_err(Status::failed_precondition)?;
                     repair::check_version(&map, version).map_err(Status::failed_precondition)?;

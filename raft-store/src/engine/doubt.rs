@@ -32,4 +32,9 @@ pub enum Doubt {
          has a different one"
     )]
     Forked { shard: ShardId, index: u64, other: NodeId },
+    #[error(
+        "the store is an old copy, of which node {other} has seen a later state, and shard {shard} has two histories: \
+         this node has committed an entry at log index {index}, where node {other} has a different one"
+    )]
+    ForkedOldCopy { shard: ShardId, index: u64, other: NodeId },
 }

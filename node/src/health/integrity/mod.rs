@@ -203,7 +203,23 @@ impl Integrity {
             release: crate::base::BUILD.version.to_owned(),
             suspension: self.reported_suspension(),
             accepted_loss_ms: self.last_accepted_loss_ms(),
+            empty_shards: self.empty_shards(),
         }
+    }
+
+    /// Returns the shards that are placed on this node, but of which it has no log entry.
+    fn empty_shards(&self) -> Vec<u32> {
+        let Parts { groups, map, here, .. } = &self.parts;
+        let map = Arc::clone(&map.borrow());
+
+        let shards = map.shards.iter().map(|shard| shard.id);
+        shards
+            .filter(|&shard| map.wanted(shard).contains(&here.0))
+            .filter(|&shard| {
+                groups.get(shard).is_none_or(|group| group.state().last_log_id().is_none())
+            })
+            .map(|shard| shard.0)
+            .collect()
     }
 
     /// A sound node that lagged can lead on without the writes that a peer has lost, so peers' losses count too.

@@ -11,6 +11,7 @@
 //!   replicas. The new store has another incarnation, and its replicas have new ids.
 //! - A peer that fails after the order: no voter is removed unless a majority of the others is ready, so the damaged
 //!   replica keeps voting.
+//! - A copy of a node that orders the repair of the original: it is refused ([`check_sender`]).
 //! - Two repairs at once: the second sees the first in the record, and does not count that node as healthy.
 //! - `rowctl`, a leader or the node dies at any step: the record and the logs say which step is next.
 //! - A store with the only record of a sale: a fork needs a decision of its own (`check_fork`), and is never deleted.
@@ -78,6 +79,7 @@ pub fn check_peers(
             Some(it) if map.discarded_stores(peer).contains(&it.incarnation) => {
                 Some("is being repaired")
             }
+            Some(it) if it.empty_shards.contains(&shard.id.0) => Some("has no data of it"),
             Some(it) if it.damaged_shards.contains(&shard.id.0) => Some("is damaged too"),
             Some(it) if it.doubtful_shards.contains(&shard.id.0) => {
                 Some("is halted, or differs from the others")
@@ -141,6 +143,23 @@ pub fn check_automatic(map: &Map, node: NodeId) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// Refuses an automatic repair unless the process at the node's recorded address has ordered it. A copy of the node's
+/// directory that is started elsewhere finds itself in doubt, and would have the original's sound store discarded.
+///
+/// A suspended node lists its store in memory among `stores`, and that store's incarnation identifies the process.
+pub fn check_sender(map: &Map, node: NodeId, stores: &[u64]) -> Result<(), String> {
+    match map.stores.get(&node).and_then(Option::as_ref) {
+        Some(health) if health.suspension.is_some() && stores.contains(&health.incarnation) => {
+            Ok(())
+        }
+        Some(_) => Err(format!(
+            "another process runs as node {node} at its recorded address: stop this one if it runs on a copy of that \
+             node's data directory"
+        )),
+        None => Err(format!("node {node} does not answer at its recorded address")),
+    }
 }
 
 /// Refuses an automatic repair that could meet an earlier release under the cluster version in force.

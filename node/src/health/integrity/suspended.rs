@@ -52,7 +52,8 @@ impl Integrity {
         })
     }
 
-    /// A suspended node has no connections, so a peer counts if it answers, and a shard only if it has had a leader.
+    /// A suspended node has no connections, so a peer counts if it answers and has data, and a shard only if it has had
+    /// a leader.
     fn check_majority(&self, map: &Map) -> Result<(), String> {
         repair::check_peers(map, self.parts.here, |_| true)?;
 

@@ -38,26 +38,36 @@ pub struct Suspension {
     pub(crate) is_unusable: bool,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Fork {
     shard: u32,
     index: u64,
+    /// The node that has the other history, or 0 if that is not known.
+    #[serde(default)]
+    other_node: u64,
+    #[serde(default)]
+    is_old_copy: bool,
     /// An operator has allowed the repair.
     pub(super) is_discarded: bool,
 }
 
 impl From<Fork> for v1::Fork {
-    fn from(Fork { shard, index, is_discarded }: Fork) -> Self {
-        Self { shard, index, is_discarded }
+    fn from(Fork { shard, index, other_node, is_old_copy, is_discarded }: Fork) -> Self {
+        Self { shard, index, is_discarded, other_node, is_old_copy }
     }
 }
 
 impl Suspension {
     pub fn of(doubt: &Doubt, store: Option<Incarnation>) -> Self {
         let fork = match *doubt {
-            Doubt::Forked { shard, index, .. } => {
-                Some(Fork { shard: shard.0, index, is_discarded: false })
-            }
+            Doubt::Forked { shard, index, other }
+            | Doubt::ForkedOldCopy { shard, index, other } => Some(Fork {
+                shard: shard.0,
+                index,
+                other_node: other.0,
+                is_old_copy: matches!(doubt, Doubt::ForkedOldCopy { .. }),
+                is_discarded: false,
+            }),
             Doubt::BelowMark { .. }
             | Doubt::FileLost { .. }
             | Doubt::Gap { .. }
@@ -81,7 +91,7 @@ impl Suspension {
                 reason: format!(
                     "the file {FILE} is damaged, and may have recorded a fork of any shard"
                 ),
-                fork: Some(Fork { shard: 0, index: 0, is_discarded: false }),
+                fork: Some(Fork::default()),
                 ..Self::default()
             }))),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),

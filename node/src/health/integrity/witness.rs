@@ -1,12 +1,15 @@
 //! Remembers the marks of other nodes, and checks this node's store against what they remember and have committed.
 //!
 //! ```text
-//!   handshake        marks, histories, seal      before any vote or entry passes between two nodes
+//!   handshake        marks, starts, histories, seal      before any vote or entry passes between two nodes
 //!   once a second    marks, seal
 //! ```
 //!
-//! Each node judges only itself. It asks the peers that are there, since waiting for all would keep two of three nodes
+//! Each node stops only itself. It asks the peers that are there, since waiting for all would keep two of three nodes
 //! from starting.
+//!
+//! Of the two sides of a fork, an old copy stops, whatever its terms are. If neither side is known to be one, the side
+//! that Raft would overwrite stops.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -29,6 +32,8 @@ use crate::group::seal::Seal;
 use crate::net::handshake::Evidence;
 
 const INTERVAL: Duration = Duration::from_secs(1);
+/// Starts in a handshake. A peer that has missed more of them decides a fork by the terms.
+const SENT_STARTS_MAX: usize = 64;
 
 /// See the module.
 #[derive(Debug)]
@@ -40,6 +45,14 @@ pub struct Witness {
     suspended: Option<String>,
     /// A cache of the store's rows.
     peers: Mutex<BTreeMap<NodeId, Option<v1::StoreMark>>>,
+}
+
+/// A shard of which a peer has another history.
+struct Fork {
+    shard: ShardId,
+    index: u64,
+    /// Raft would replace this node's entries with the peer's.
+    is_overwritten: bool,
 }
 
 fn to_wire(entry: &Committed) -> v1::CommittedEntry {
@@ -92,47 +105,71 @@ impl Witness {
             return Err(refusal(hello.to_node, reason));
         }
 
-        // A fork comes first, since only that keeps the store from being repaired automatically.
-        if let Some(doubt) = self.find_fork(hello).or_else(|| self.find_loss(hello)) {
+        let other = NodeId(hello.from_node);
+        let forks = self.find_forks(hello);
+        let doubt = match (forks.first(), self.is_old_copy(hello)) {
+            (None, false) => None,
+            (None, true) => Some(Doubt::OldCopy { witness: other }),
+            // The copy may have made sales of its own, so it must not be repaired automatically.
+            (Some(&Fork { shard, index, .. }), true) => {
+                Some(Doubt::ForkedOldCopy { shard, index, other })
+            }
+            // The peer stops when it gets this node's handshake. A suspended node would send none.
+            (Some(Fork { shard, .. }), false) if self.is_peer_old_copy(hello) => {
+                return Err(format!(
+                    "node {other} is an old copy, and has another history of shard {shard} than node {}. Run `rowctl doctor`",
+                    hello.to_node
+                ));
+            }
+            (Some(_), false) => {
+                let overwritten = forks.iter().find(|fork| fork.is_overwritten);
+                overwritten.map(|&Fork { shard, index, .. }| Doubt::Forked { shard, index, other })
+            }
+        };
+
+        if let Some(doubt) = doubt {
             let refusal = refusal(hello.to_node, &doubt);
             self.store.put_in_doubt(doubt);
             return Err(refusal);
         }
 
         if !hello.sealed {
-            self.seal.forget_peer(NodeId(hello.from_node));
+            self.seal.forget_peer(other);
         }
         Ok(())
     }
 
-    fn find_loss(&self, hello: &v1::Hello) -> Option<Doubt> {
-        let is_complete =
-            self.starts.include(hello.remembered.as_ref()?, self.store.synced_sequence());
-        (!is_complete).then_some(Doubt::OldCopy { witness: NodeId(hello.from_node) })
+    fn is_old_copy(&self, hello: &v1::Hello) -> bool {
+        hello
+            .remembered
+            .is_some_and(|mark| !self.starts.include(&mark, self.store.synced_sequence()))
     }
 
-    fn find_fork(&self, hello: &v1::Hello) -> Option<Doubt> {
+    /// Returns true only if the peer, given this node's handshake, finds itself to be an old copy too.
+    fn is_peer_old_copy(&self, hello: &v1::Hello) -> bool {
+        let Some(remembered) = self.remembered(NodeId(hello.from_node)) else { return false };
+        let starts = Starts { marks: hello.starts.clone() };
+
+        // The peer has written more since it sent the handshake, so the end of its current start is unknown.
+        !starts.marks.is_empty() && !starts.include(&remembered, u64::MAX)
+    }
+
+    fn find_forks(&self, hello: &v1::Hello) -> Vec<Fork> {
         if hello.histories.is_empty() {
-            return None;
+            return Vec::new();
         }
 
         let own = self.store.histories();
-        hello.histories.iter().find_map(|history| {
+        let fork_of = |history: &v1::ShardHistory| {
             let shard = ShardId(history.shard);
             let ours = own.get(&shard)?;
             let theirs: Vec<_> =
                 history.entries.iter().take(LEADER_STARTS_MAX + 1).map(from_wire).collect();
 
-            // Both nodes see the fork. The one that Raft would overwrite stops.
-            if ours.last()?.id > theirs.last()?.id {
-                return None;
-            }
-            Some(Doubt::Forked {
-                shard,
-                index: fork_index(ours, &theirs)?,
-                other: NodeId(hello.from_node),
-            })
-        })
+            let index = fork_index(ours, &theirs)?;
+            Some(Fork { shard, index, is_overwritten: ours.last()?.id <= theirs.last()?.id })
+        };
+        hello.histories.iter().filter_map(fork_of).collect()
     }
 }
 
@@ -143,6 +180,10 @@ impl Evidence for Witness {
 
     fn add_to_handshake(&self, hello: &mut v1::Hello) {
         self.add_marks(hello);
+
+        let starts = &self.starts.marks;
+        hello.starts = starts[starts.len().saturating_sub(SENT_STARTS_MAX)..].to_vec();
+
         for (shard, entries) in self.store.histories() {
             hello.histories.push(v1::ShardHistory {
                 shard: shard.0,
