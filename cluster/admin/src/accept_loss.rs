@@ -7,7 +7,7 @@ use rowlock_cluster_base::context::Context;
 use rowlock_proto::v1;
 use tonic::Code;
 
-use crate::majority::named;
+use crate::majority::{has_begun, named};
 use crate::status::Known;
 
 const PAUSE: Duration = Duration::from_millis(250);
@@ -39,6 +39,9 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<()> {
         bail!("the store of node {node} is not in doubt")
     };
 
+    if let Some(fork) = suspension.fork {
+        check_other_history(node, fork, statuses.get(&fork.other_node).and_then(Option::as_ref))?;
+    }
     if !suspension.can_be_repaired && suspension.fork.is_none() {
         let _comparing = context.reporter.spinner("comparing the stores");
         check_order(node, &map, &survey_all(&map, &statuses).await?)?;
@@ -67,6 +70,28 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<()> {
             ),
         }
     }
+}
+
+/// Refuses to reopen one side of a fork while a node runs with the other. One of the two would be suspended again, and
+/// since an accepted store does not count as an old copy, that could be the node with the only record of real sales.
+pub fn check_other_history(
+    node: u64,
+    fork: v1::Fork,
+    other_status: Option<&v1::StatusReply>,
+) -> anyhow::Result<()> {
+    let v1::Fork { shard, other_node: other, is_old_copy, .. } = fork;
+    let mut replicas = other_status.into_iter().flat_map(|status| &status.replicas);
+    if !replicas.any(|replica| replica.shard == shard && has_begun(replica)) {
+        return Ok(());
+    }
+
+    let old_copy =
+        if is_old_copy { format!(", and node {node} is an old copy") } else { String::new() };
+    bail!(
+        "node {other} runs with the other history of shard {shard}{old_copy}. This would give up the sales that only \
+         node {other} has. Nothing was changed. Save them with `rowctl backup create --from-survivor --prefer-node \
+         {other} rescue-{other}`, and follow \"Two histories\" in docs/operate/disasters.md"
+    )
 }
 
 /// Returns the ends of the logs on all nodes that answer. A fork is decided separately, and is left out.
@@ -145,6 +170,12 @@ fn confirm(
         "warning: on node {node}, {}. PAID ORDERS MAY BE GONE, AND THEIR SEATS CAN BE SOLD AGAIN",
         suspension.reason
     ));
+    if let Some(fork) = suspension.fork.filter(|fork| fork.other_node != 0) {
+        context.reporter.note(&format!(
+            "this gives up the sales that only node {} has: save its history first, as `rowctl doctor` says",
+            fork.other_node
+        ));
+    }
     context.reporter.note(
         "if the cluster has a log archive, that probably has those orders. Only a restore brings them back: see `rowctl doctor`",
     );

@@ -15,6 +15,7 @@ use serde::Serialize;
 
 use crate::diagnosis::stalled_archives;
 use crate::integrity;
+use crate::majority::named;
 use crate::members::View;
 
 const PAUSE: Duration = Duration::from_millis(250);
@@ -113,6 +114,7 @@ pub async fn repair(
             "replicas differ, but no majority says that node {node} is the wrong one. Nothing was changed: see \
              \"A damaged replica\" in docs/operate/disasters.md"
         );
+        check_has_data(&view, node)?;
         return Ok(Outcome::NotDamaged);
     }
     if args.no_wait {
@@ -121,6 +123,25 @@ pub async fn repair(
     let restart_wait = if is_under_way { RESTART_WAIT } else { Duration::ZERO };
     let stopped_from = store.is_none().then(|| Instant::now() + restart_wait);
     follow(context, node, &addr, epoch, stopped_from, start).await
+}
+
+/// Fails if the node has no data of a shard without a leader. Only a leader can name the store that the node has lost,
+/// so [`to_discard`] finds nothing.
+pub fn check_has_data(view: &View, node: u64) -> anyhow::Result<()> {
+    let has_data =
+        |shard: u32| view.leaderless.get(&shard).is_some_and(|nodes| nodes.contains(&node));
+    let missing: Vec<u32> = view
+        .all()
+        .filter(|&shard| view.wanted(shard).contains(&node))
+        .filter(|&shard| !view.shards.contains_key(&shard) && !has_data(shard))
+        .collect();
+
+    anyhow::ensure!(
+        missing.is_empty(),
+        "node {node} has no data of {}, and there is no leader to rebuild it from. Nothing was changed. Run `rowctl doctor`",
+        named("shard", &missing)
+    );
+    Ok(())
 }
 
 async fn discard_fork(

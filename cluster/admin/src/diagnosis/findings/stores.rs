@@ -1,6 +1,6 @@
 //! Checks of stores that are damaged or in doubt, have forked, or were kept after a repair.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use rowlock_proto::v1;
@@ -9,6 +9,7 @@ use super::{Checks, Finding, Severity};
 use crate::diagnosis::commands::Service;
 use crate::diagnosis::facts::quoted;
 use crate::integrity::{FORKED, IN_DOUBT};
+use crate::majority::named;
 
 impl Checks<'_> {
     /// Adds the steps that back up a closed store. Running nodes supply the shards that it lacks, so the backup is made
@@ -59,17 +60,22 @@ impl Checks<'_> {
             let reading = facts.later.get(node).or(facts.earlier.get(node))?;
             Some((node, reading.status.suspension.as_ref()?))
         };
-        let mut suspended: Vec<_> = facts.later.0.keys().filter_map(suspension_of).collect();
+        let suspended: Vec<_> = facts.later.0.keys().filter_map(suspension_of).collect();
+
         // A fork must be saved before anything else is decided.
-        suspended.sort_by_key(|(_, suspension)| suspension.fork.is_none());
+        let forked: Vec<_> =
+            suspended.iter().copied().filter(|(_, it)| it.fork.is_some()).collect();
+        if !forked.is_empty() {
+            let finding = self.forked(&forked);
+            self.findings.push(finding);
+        }
 
         for (node, suspension) in suspended {
             let shards = self.shards_on(node);
-            let finding = match suspension.fork {
-                Some(fork) => self.forked(node, suspension).shards([fork.shard]),
-                None => self.in_doubt(node, suspension).shards(shards.iter().copied()),
-            };
-            self.findings.push(finding.nodes([node]));
+            if suspension.fork.is_none() {
+                let finding = self.in_doubt(node, suspension, !forked.is_empty());
+                self.findings.push(finding.shards(shards.iter().copied()).nodes([node]));
+            }
 
             self.explained_nodes.insert(node);
             if !suspension.can_be_repaired {
@@ -78,40 +84,111 @@ impl Checks<'_> {
         }
     }
 
-    fn forked(&self, node: u64, suspension: &v1::Suspension) -> Finding {
-        let what = format!("{} has another history than its peers", self.node(node));
-        let why = format!(
-            "On node {node}, {}. A majority may have lost acknowledged writes, and sold their seats again. The node \
-             has stopped all its replicas, and may have the only record of the first sales. Nothing merges by itself.",
-            suspension.reason
-        );
-        let discard = match suspension.can_be_repaired {
-            true => "Then go on with the history of the other nodes. This node keeps its old store",
-            false => {
-                "Then give the other nodes a majority again, as the findings below say, and go on with their history"
-            }
+    /// Describes all forked nodes in one finding, since the operator makes one choice for the whole cluster.
+    ///
+    /// Being suspended says nothing about which side has the real sales. So the steps save every history before they
+    /// give up any, and leave the choice to the operator.
+    fn forked(&self, forked: &[(u64, &v1::Suspension)]) -> Finding {
+        let forks: BTreeMap<u64, v1::Fork> = forked
+            .iter()
+            .filter_map(|(node, suspension)| Some((*node, suspension.fork?)))
+            .collect();
+        let others: BTreeSet<u64> = forks
+            .values()
+            .map(|fork| fork.other_node)
+            .filter(|other| *other != 0 && !forks.contains_key(other))
+            .collect();
+        let (old_copies, complete): (Vec<u64>, Vec<u64>) =
+            forks.keys().copied().partition(|node| forks[node].is_old_copy);
+        let witnesses: BTreeSet<u64> =
+            old_copies.iter().map(|node| forks[node].other_node).collect();
+
+        let what = match forked {
+            [(node, _)] => format!("{} has another history than its peers", self.node(*node)),
+            _ => format!("{} have another history than their peers", named("node", forks.keys())),
         };
-
-        let finding = Finding::new(FORKED, "operate/disasters.md#two-histories", &what, &why).steps(
-            "Stop selling until you know which seats are affected: pause the events, or stop the API servers",
-            self.api_services().iter().map(Service::stop),
+        let reasons: Vec<_> =
+            forked.iter().map(|(node, it)| format!("On node {node}, {}.", it.reason)).collect();
+        let cause = match old_copies.is_empty() {
+            true => "A majority may have lost acknowledged writes, and sold their seats again. The suspended side is not \
+                     always the one that lost them"
+                .to_owned(),
+            false => format!(
+                "Acknowledged writes are missing on each node that was put back to an old copy of its data: {}. The \
+                 only record of those sales may be on {}",
+                named("node", &old_copies),
+                named("node", &witnesses)
+            ),
+        };
+        let why = format!(
+            "{} {cause}. Each side may have sales that the other lacks, and nothing merges by itself.",
+            reasons.join(" ")
         );
-        let save = "Save this node's history. The manual says how to read it";
-        let (location, recipient) = (self.commands.location(), self.commands.recipient_flag());
 
-        self.with_rescue(finding, save, node, &suspension.data_dir)
-            .step(discard, &self.rowctl(&format!("node repair {node} --discard-fork")))
+        let finding = Finding::new(FORKED, "operate/disasters.md#two-histories", &what, &why)
+            .nodes(forks.keys().copied())
+            .shards(forks.values().map(|fork| fork.shard))
+            .steps(
+                "Stop selling until you know which seats are affected: pause the events, or stop the API servers",
+                self.api_services().iter().map(Service::stop),
+            );
+
+        // A node that has seen what an old copy lost comes first, and the old copies come last.
+        let mut candidates: Vec<u64> =
+            others.iter().chain(&complete).chain(&old_copies).copied().collect();
+        candidates.sort_by_key(|node| !witnesses.contains(node));
+        let mut finding = self.with_saved_histories(finding, &candidates);
+
+        // With a healthy majority, the cluster can keep the history of the running nodes without a restore.
+        let can_be_repaired = forked.iter().all(|(_, suspension)| suspension.can_be_repaired);
+        for &node in candidates.iter().filter(|node| !can_be_repaired || complete.contains(node)) {
+            let caveat = if old_copies.contains(&node) { ", which is an old copy" } else { "" };
+            finding = finding.step(
+                &format!(
+                    "To go on with the history of node {node}{caveat}, stop all nodes for good, and restore it into a new cluster"
+                ),
+                &format!("rowctl backup restore rescue-{node} --context NEW"),
+            );
+        }
+        if can_be_repaired {
+            finding = finding.steps(
+                "To go on with the history of the running nodes, give up the sales that only the suspended side has",
+                forks.keys().map(|node| self.rowctl(&format!("node repair {node} --discard-fork"))),
+            );
+        }
+
+        let (location, recipient) = (self.commands.location(), self.commands.recipient_flag());
+        finding
             .step(
-                "Restart the API servers, and list the charges that have no booking any more",
+                "In the cluster that goes on, restart the API servers, and list the charges that have no booking",
                 &self.rowctl("lost-sale search --since TIME"),
             )
             .step(
-                "Make a backup, since the log archive may have parts of both histories",
+                "Make a backup of that cluster, since the log archive may have parts of both histories",
                 &self.rowctl(&format!("backup create --add {location}{recipient}")),
             )
     }
 
-    fn in_doubt(&self, node: u64, suspension: &v1::Suspension) -> Finding {
+    /// Adds the steps that save the history of each of these nodes as a backup of its own.
+    fn with_saved_histories(&self, mut finding: Finding, nodes: &[u64]) -> Finding {
+        for &node in nodes.iter().filter(|&&node| self.facts.later.get(node).is_none()) {
+            let action =
+                format!("Bring back node {node}, unless you have saved its history already");
+            finding = finding.step(&action, &self.start(node));
+        }
+
+        let save = |node: &u64| {
+            self.rowctl(&format!(
+                "backup create --from-survivor --prefer-node {node} rescue-{node}"
+            ))
+        };
+        finding.steps(
+            "Save every history, and compare their orders as the manual says. Then choose one",
+            nodes.iter().map(save),
+        )
+    }
+
+    fn in_doubt(&self, node: u64, suspension: &v1::Suspension, has_fork: bool) -> Finding {
         let what = format!("the store of {} may lack writes that it acknowledged", self.node(node));
         let outlook = match &*suspension.obstacle {
             _ if !suspension.can_be_repaired => {
@@ -139,6 +216,15 @@ impl Checks<'_> {
                 format!("Bring back node {peer}, which may have the only copy of those writes");
             finding = finding.cure(&action, &self.start(peer));
         }
+
+        // Whichever node completes a majority decides which history goes on.
+        if has_fork && !suspension.is_unusable {
+            return finding.step(
+                "Only if you have saved every history of the fork, and chosen the one that this node has, let it vote",
+                &self.rowctl(&format!("node accept-loss {node}")),
+            );
+        }
+
         finding = finding.step(
             "If no other node can be brought back, save what is left, and restore that into a new cluster",
             &self.save_what_is_left(),
