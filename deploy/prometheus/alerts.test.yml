@@ -53,7 +53,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, instance: b }
             exp_annotations:
-              summary: "The node at b has sales that its peers lack: keep its data, and run rowctl doctor"
+              summary: "The node at b may have sales that its peers lack: keep its data, and run rowctl doctor"
               runbook: docs/operate/disasters.md#two-histories
 
   - name: a damaged store pages once, not for each of its shards

@@ -86,7 +86,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ with $labels.cluster }}{{ . }}: {{ end }}The node at {{ $labels.instance }} has sales that its peers lack: keep its data, and run rowctl doctor"
+          summary: "{{ with $labels.cluster }}{{ . }}: {{ end }}The node at {{ $labels.instance }} may have sales that its peers lack: keep its data, and run rowctl doctor"
           runbook: docs/operate/disasters.md#two-histories
 
       - alert: ReplicasDiffer
