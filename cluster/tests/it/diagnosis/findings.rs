@@ -573,6 +573,9 @@ fn first_backup_is_awaited_and_new_keys_and_unrelated_histories_are_faults() {
 
     let unrelated = service_report("/a", 2, true, "history");
     check(|it| metrics(it, 1, &unrelated), &["backup-history-contested"], "rowctl backup list /a");
+
+    let lost = service_report("/a", 2, true, "continuity");
+    check(|it| metrics(it, 1, &lost), &["archived-writes-lost"], "rowctl backup list /a");
 }
 
 #[test]

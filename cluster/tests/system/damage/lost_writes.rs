@@ -1,6 +1,6 @@
 //! "A store in doubt" and "Two histories" of docs/operate/disasters.md.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -85,6 +85,13 @@ impl Theatre {
         {
             fs::remove_file(self.dir(node).join("store").join(name)).unwrap();
         }
+    }
+
+    /// Returns the bookings that a restore of `backup` has.
+    async fn bookings_in(&self, backup: &str) -> BTreeSet<BookingId> {
+        let restored = self.cluster.sibling(&format!("from-{backup}"));
+        restored.up(&format!("--apis 0 --nodes 1 --restore {backup}")).exits(0);
+        stored_bookings(&restored.client().await, &[self.event]).await
     }
 
     /// Waits until a node that has set its store aside votes again.
@@ -204,6 +211,7 @@ async fn p3_only_record_of_a_sale_survives_a_fork_and_every_repair() {
 
     let verdict = cluster.run("verify").exits(1).text();
     assert!(verdict.contains("two histories") && !verdict.contains("damaged"), "{verdict}");
+    cluster.run("backup create --from-survivor mixed").exits(1).says("different histories");
     cluster.run("node repair 1 --force").exits(1).says("--discard-fork");
     cluster.run("node replace 1").exits(1).says("--discard-fork");
     assert_eq!(cluster.json("node repair 1 --discard-fork")["outcome"], "repaired");
@@ -377,7 +385,52 @@ async fn p3_archiver_refuses_a_cluster_that_was_reset_to_a_snapshot_and_has_over
     }
 
     cluster.run("backup archive --once all").exits(1).says("whose data this one lacks");
+    cluster.run("doctor").exits(1).says("archived-writes-lost").says("Stop selling");
+
+    // The log is longer than the archive, so a restore would take it in place of the archived hold.
+    cluster.run("backup create --from-survivor all").exits(1).says("name a new directory");
+    let rescue = "backup create --from-survivor --lost-shards-from all rescue";
+    cluster.run(rescue).exits(1).says("different histories");
+
     cluster.run("backup verify all").exits(0);
     cluster.run("backup create --add all").exits(0).says("is kept apart");
     cluster.run("backup archive --once all").exits(0);
+    assert!(!cluster.run("doctor").text().contains("archived-writes-lost"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn p3_rescue_prefers_an_old_copy_neither_to_the_archive_nor_to_the_original() {
+    let theatre = Theatre::open(1).await;
+    let cluster = &theatre.cluster;
+    let mut holds = BTreeSet::from([theatre.hold(1, 0).await]);
+    cluster.json("backup create --add all");
+    cluster.kill(1);
+    theatre.save_copy(1);
+    theatre.start(1);
+    for seat in 1..10 {
+        holds.insert(theatre.hold(1, seat).await);
+    }
+    cluster.json("backup archive --once all");
+
+    cluster.kill(1);
+    let original = cluster.dir.join("original");
+    fs::rename(theatre.dir(1), &original).unwrap();
+    fs::rename(theatre.dir(1).with_extension("copy"), theatre.dir(1)).unwrap();
+    // The second start gives the copy the later term.
+    theatre.start(1);
+    theatre.hold(1, 50).await;
+    cluster.kill(1);
+    theatre.start(1);
+    theatre.hold(1, 51).await;
+
+    let both = format!("backup create --from-survivor --node-data {} mixed", original.display());
+    cluster.run(&both).exits(1).says("different histories").says("original");
+    let rescue = "backup create --from-survivor --lost-shards-from all rescue";
+    cluster.run(rescue).exits(1).says("different histories").says("--prefer-location");
+    cluster.run(&format!("{rescue} --prefer-node 2")).exits(1).says("node 2 is not among");
+    cluster.run(&format!("{rescue}-1 --prefer-node 1")).exits(0).says("is left out");
+    cluster.run(&format!("{rescue} --prefer-location")).exits(0).says("is left out");
+
+    cluster.stop();
+    assert_eq!(theatre.bookings_in("rescue").await, holds);
 }
