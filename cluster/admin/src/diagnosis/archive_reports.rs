@@ -22,6 +22,8 @@ pub mod task {
     pub const RECIPIENTS: &str = "recipients";
     /// Fails if the location has an unrelated history with data, or the cluster's own is abandoned.
     pub const HISTORY: &str = "history";
+    /// Fails if the cluster lacks entries that the location has archived.
+    pub const CONTINUITY: &str = "continuity";
 }
 
 /// The known state of a location. Times are seconds since 1970, and 0 for none.

@@ -9,6 +9,7 @@ use futures_util::future::join_all;
 use jiff::Timestamp;
 use rowlock_client::types::ShardId;
 use rowlock_cluster_admin as admin;
+use rowlock_cluster_admin::diagnosis::archive_reports::task;
 use rowlock_location::Location;
 use rowlock_proto::backup::restores;
 use rowlock_proto::v1;
@@ -17,7 +18,7 @@ use tokio::time::{sleep, timeout};
 use super::records::{self, Records};
 use super::{History, Identity, Origin, Stores, cluster_of};
 use crate::catalog::Catalog;
-use crate::log_archive::continuity;
+use crate::log_archive::{Archive, continuity};
 use crate::time;
 
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(3);
@@ -269,6 +270,8 @@ impl Member {
             && history.identity.predecessor.is_none();
         if purpose == Purpose::Archive && is_new_bootstrap && catalog.archives.contains_key(cluster)
         {
+            let own = candidates.iter().find_map(|it| catalog.archives.get(&it.name));
+            report_lost_writes(map, location, own.unwrap_or(&catalog.archives[cluster])).await;
             bail!(
                 "{location} belongs to an earlier cluster with the same id, whose data this one lacks. Restore it into \
                  a new cluster, or begin a separate history with `rowctl backup create {location}`"
@@ -393,6 +396,27 @@ pub async fn report(map: &v1::ClusterMap, location: &str, successor: Option<Stri
     };
     let tell =
         async |addr| admin::backup(addr).await.ok()?.report_successor(report.clone()).await.ok();
+    join_all(map.nodes.iter().map(|node| timeout(ANSWER_WAIT_MAX, tell(&node.addr)))).await;
+}
+
+/// Tells all nodes that they lack archived entries. That replaces the report which an old copy brings along, and lasts
+/// until an archiver accepts the cluster.
+async fn report_lost_writes(map: &v1::ClusterMap, location: &Location, archive: &Archive) {
+    let covered_unix_ms = archive.covered.iter().map(|end| end.until_ms).min().unwrap_or(0);
+    // A `doctor` of an earlier release knows only the failed start.
+    let tasks = [task::CONTINUITY, task::START]
+        .map(|name| v1::BackupTask { name: name.to_owned(), is_failing: true });
+    let report = v1::ArchiveReport {
+        location: location.to_string(),
+        // The logs stay pinned, since their entries are the evidence that the histories differ.
+        archived: vec![0; map.shards.len()],
+        covered_unix_ms,
+        is_broken: true,
+        restorable_unix_ms: Some(covered_unix_ms),
+        tasks: tasks.into(),
+    };
+
+    let tell = async |addr| admin::log_archive(addr).await.ok()?.report(report.clone()).await.ok();
     join_all(map.nodes.iter().map(|node| timeout(ANSWER_WAIT_MAX, tell(&node.addr)))).await;
 }
 

@@ -8,6 +8,7 @@
 //! - Another cluster answers at the endpoints: all tasks end, and begin again only if the archiver accepts it. So an
 //!   empty cluster with the old id is neither backed up nor a reason to prune.
 //! - The service can't start: the nodes are told, so that `doctor` does not take the cluster for a new one.
+//! - The cluster lacks archived entries: the nodes are told at once (`lineage/member.rs`), and nothing is written.
 //! - This process restarts: the schedule follows from the newest backup, so none is skipped or repeated.
 //! - A task fails or hangs: the others go on. It is retried, and the nodes are told.
 //! - A backup or a segment is deleted or damaged, or the log has a gap: a new backup is made.

@@ -184,6 +184,7 @@ impl<'a> Checks<'a> {
             let has_ended = report.covered.is_some_and(|it| self.since(it) > ARCHIVE_LAG_S_MAX);
             let found = match working.filter(|_| has_ended && self.was_installed(location)) {
                 Some(successor) => vec![Some(self.unused_archive(location, successor))],
+                None if report.fails(task::CONTINUITY) => vec![Some(self.lost_writes(location))],
                 None if report.fails(task::START) => vec![Some(self.failed_start(location))],
                 None => vec![
                     self.contested_history(location, report),
@@ -240,6 +241,32 @@ impl<'a> Checks<'a> {
         self.or_forget(self.restart_backups(finding, location), location)
     }
 
+    fn lost_writes(&self, location: &str) -> Finding {
+        let what = format!("this cluster lacks writes that the log archive in {location} has");
+        let why = "Its disks were reset to old copies, or it was set up again with the same id. It can sell seats \
+                   that are sold already, and nothing is backed up. Stop selling, and restore the location.";
+
+        let manual = "operate/disasters.md#a-cluster-that-is-behind-its-archive";
+        let finding = Finding::new("archived-writes-lost", manual, &what, why)
+            .steps("Stop the API servers", self.api_services().iter().map(Service::stop))
+            .look("See what the location can restore", &self.list_backups(location))
+            .step(
+                "Save the sales since the loss. Then restore the location, as the manual says",
+                &self.rowctl("backup create sales-since-the-loss"),
+            );
+        self.or_forget(finding, location)
+    }
+
+    fn list_backups(&self, location: &str) -> String {
+        let named = format!("backup list {}", quoted(location));
+        match self.installed_backup_service(location) {
+            // Without a location, the command also takes the store's address from the cluster's folder.
+            Some(_) if location.contains("://") => self.rowctl("backup list"),
+            Some(service) => service.run(&[&format!("rowctl {named}")]),
+            None => self.rowctl(&named),
+        }
+    }
+
     fn contested_history(&self, location: &str, report: &ArchiveReport<'_>) -> Option<Finding> {
         if !report.fails(task::HISTORY) {
             return None;
@@ -249,18 +276,11 @@ impl<'a> Checks<'a> {
         let why = "The location has the data of an unrelated cluster, or this one was abandoned there. If this cluster \
                    was set up in place of the real one, stop its API servers, and restore the real one. Otherwise give \
                    the other history up with `rowctl backup abandon`, or use another location.";
-        let named = format!("backup list {}", quoted(location));
-        let list = match self.installed_backup_service(location) {
-            // Without a location, the command also takes the store's address from the cluster's folder.
-            Some(_) if location.contains("://") => self.rowctl("backup list"),
-            Some(service) => service.run(&[&format!("rowctl {named}")]),
-            None => self.rowctl(&named),
-        };
 
         // No step abandons a history, since only the operator knows which is real.
         let manual = "operate/backups.md#unrelated-histories";
         let finding = Finding::new("backup-history-contested", manual, &what, why);
-        Some(finding.look("Compare the histories", &list))
+        Some(finding.look("Compare the histories", &self.list_backups(location)))
     }
 
     fn archive_fault(&self, location: &str, report: &ArchiveReport<'_>) -> Option<Finding> {
