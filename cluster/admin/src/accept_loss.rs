@@ -81,7 +81,7 @@ async fn survey_all(
             continue;
         }
 
-        match crate::backup(&entry.addr).await?.survey(v1::SurveyRequest {}).await {
+        match crate::backup(&entry.addr).await?.survey(v1::SurveyRequest::default()).await {
             Ok(survey) => surveys.push(survey.into_inner()),
             // Its store can't be opened.
             Err(status) if status.code() == Code::FailedPrecondition => {}

@@ -179,9 +179,12 @@ pub async fn status(addr: &str) -> anyhow::Result<v1::StatusReply> {
 }
 
 /// Returns the ends of a node's logs. The inner error is the node's own.
-pub async fn survey(addr: &str) -> anyhow::Result<Result<v1::SurveyReply, Status>> {
+pub async fn survey(
+    addr: &str,
+    request: v1::SurveyRequest,
+) -> anyhow::Result<Result<v1::SurveyReply, Status>> {
     let mut node = BackupClient::new(channel(addr, CHANGE_TIMEOUT).await?);
-    Ok(node.survey(v1::SurveyRequest {}).await.map(tonic::Response::into_inner))
+    Ok(node.survey(request).await.map(tonic::Response::into_inner))
 }
 
 /// Returns the status of every node of the map, or `None` for one that does not answer.

@@ -4,9 +4,14 @@
 //! (`node/src/backup/survivor.rs`). The code handles these failures:
 //! - No survivor has a shard: the backup is refused, unless an earlier backup is named for that shard.
 //! - The log archive has entries that the survivors lack: the shard is taken from it (`source/ends.rs`).
+//! - The sources have different histories, as after an old copy has led: the backup is refused, with what each has,
+//!   until the operator chooses one (`survivor/histories.rs`).
+//! - The backup is added to a location with another history, from which a restore would take some shards: it is refused.
 //! - The survivors belong to different clusters: the backup is refused.
 //! - The best replica can't be read: the next best is taken, and the report says so.
 //! - Somebody restores the backup without knowing its origin: the manifest has the report, which is printed again.
+
+pub mod histories;
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -24,20 +29,26 @@ use rowlock_cluster_admin as admin;
 use rowlock_cluster_admin::majority::named;
 use rowlock_cluster_base::process;
 use rowlock_cluster_base::reporter::Reporter;
+use rowlock_cluster_base::table::{or_dash, row, table};
 use rowlock_location::Location;
 use rowlock_proto::{backup, v1};
 use serde::{Deserialize, Serialize};
 use tonic::Code;
 
+use self::histories::{Selection, Source};
 use super::catalog::Catalog;
 use super::destination::{Destination, Stored};
 use super::keys::Identities;
 use super::lineage::{Identity, Stores};
+use super::log_archive::Covered;
 use super::source::{self, Choice, LogId, PrivateDir, ShardPlan};
-use super::{Manifest, Shard};
+use super::{Manifest, Shard, time};
 
 /// The file that marks a directory as a store that a repair has set aside.
 const KEPT_LABEL: &str = "kept.json";
+
+/// Name of that source in messages.
+const LOCATION: &str = "--lost-shards-from";
 
 const WARNING: &str = "THIS BACKUP WAS MADE WITHOUT A MAJORITY, AND MAY LACK ACKNOWLEDGED WRITES. Bookings, payments, \
     refunds and scans that only the lost nodes had stored are missing, so their seats can be sold again. It may also \
@@ -59,7 +70,14 @@ pub struct Args {
     /// Take a shard from this backup or location if no replica survives, or if it has entries that the survivors lack.
     #[arg(long, value_name = "LOCATION", requires = "from_survivor")]
     pub(crate) lost_shards_from: Option<PathBuf>,
-    /// File with the age secret key, if that backup is encrypted.
+    /// If the sources have different histories, go on with this node's. Sales that only another history has are left
+    /// out. Repeat it if that node does not decide every shard.
+    #[arg(long, value_name = "ID", requires = "from_survivor")]
+    prefer_node: Vec<u64>,
+    /// If the sources have different histories, go on with that of --lost-shards-from. It precedes --prefer-node.
+    #[arg(long, requires = "lost_shards_from")]
+    prefer_location: bool,
+    /// File with the age secret key, if the backup of --lost-shards-from is encrypted.
     #[arg(long, env = "ROWLOCK_BACKUP_IDENTITY", value_name = "FILE")]
     pub(crate) identity: Option<PathBuf>,
     /// Directory for a copy of each --node-data, and of that backup [default: the directory for temporary files].
@@ -127,6 +145,8 @@ impl std::fmt::Display for Report {
 struct Survivor {
     place: Place,
     survey: v1::SurveyReply,
+    /// True for a store that a repair has set aside. It was named in order to save what the others lack.
+    is_kept: bool,
 }
 
 enum Place {
@@ -156,6 +176,7 @@ pub async fn create(
             format!("read {} (leave it out to go on without it)", data.display())
         })?);
     }
+    doubt_discarded(&mut survivors);
     let surveys: Vec<_> = survivors.iter().map(|survivor| &survivor.survey).collect();
     let (cluster, count) = cluster_of(&surveys)?;
     let catalog = match &args.lost_shards_from {
@@ -178,19 +199,47 @@ pub async fn create(
         Some(choice) => choice.plans(&keys).await?,
         None => Vec::new(),
     };
+    let mut location_ends = Vec::new();
+    if let Some(choice) = &choice {
+        for plan in &plans {
+            location_ends.push((plan, choice.last_entry(plan, &keys).await?));
+        }
+    }
+
+    let archive = choice.as_ref().and_then(|it| it.archive);
+    let covered = archive.map_or(&[][..], |archive| &archive.covered);
+    let sources = Box::pin(sources_of(args, &survivors, &location_ends, covered)).await?;
+    let selections: Vec<_> = (0..count).map(|shard| histories::select(&sources, shard)).collect();
+    if selections.iter().any(|selection| !selection.contested.is_empty()) {
+        return Err(Box::pin(different_histories(&survivors, &plans, &selections)).await);
+    }
+    if let Some(location) = destination.location() {
+        Box::pin(check_location(location, &cluster, &stores, &survivors, &selections)).await?;
+    }
+
     let (mut shards, mut reports, progress) = (Vec::new(), Vec::new(), &reporter.count_of_bytes());
-    for shard in 0..count {
+    for (shard, Selection { left_out, .. }) in (0..count).zip(&selections) {
         progress.set_message(format!("shard {} of {count}", shard + 1));
         let (mut problems, mut saved) = (unreadable(&surveys, shard), None);
-        let earlier = match choice.as_ref().zip(plans.get(shard as usize)) {
-            Some((choice, plan)) => Some((choice, plan, choice.last_entry(plan, &keys).await?)),
-            None => None,
-        };
-        for survivor in ranked(&surveys, shard).into_iter().map(|it| &survivors[it]) {
+        problems.extend(left_out.iter().map(|&position| {
+            let name = survivors.get(position).map_or_else(|| LOCATION.to_owned(), Survivor::name);
+            let index = or_dash(sources[position].last_index(shard));
+            format!("{name} is left out, and may have other sales: its log ends at index {index}")
+        }));
+
+        let earlier = choice.as_ref().zip(location_ends.get(shard as usize));
+        let earlier = earlier
+            .filter(|_| !left_out.contains(&survivors.len()))
+            .map(|(choice, &(plan, last))| (choice, plan, last));
+
+        let mut candidates = ranked(&surveys, shard);
+        candidates.retain(|position| !left_out.contains(position));
+        candidates.sort_by_key(|&position| !survivors[position].is_kept);
+        for survivor in candidates.into_iter().map(|it| &survivors[it]) {
             let node = survivor.survey.node;
             let written = match survivor.open(shard).await {
                 Ok((last, _))
-                    if !survivor.survey.is_forked
+                    if !survivor.is_kept
                         && earlier.is_some_and(|(_, _, it)| !last.includes(it)) =>
                 {
                     problems.push(format!("node {node} lacks entries that the location has"));
@@ -244,6 +293,142 @@ pub async fn create(
         .await
 }
 
+/// Puts the stores in doubt that any survivor knows to be discarded. An old copy does not know that of itself.
+fn doubt_discarded(survivors: &mut [Survivor]) {
+    let discarded: BTreeSet<u64> =
+        survivors.iter().flat_map(|it| it.survey.discarded_stores.iter().copied()).collect();
+
+    for Survivor { survey, .. } in survivors {
+        // The earliest stores all have the incarnation 0.
+        let is_discarded = survey.incarnation != 0 && discarded.contains(&survey.incarnation);
+        if is_discarded && survey.doubt.is_empty() {
+            "the store was discarded for a repair".clone_into(&mut survey.doubt);
+        }
+    }
+}
+
+/// Returns the survivors in their order, and then the location, if there is one.
+async fn sources_of(
+    args: &Args,
+    survivors: &[Survivor],
+    location_ends: &[(&ShardPlan<'_>, LogId)],
+    covered: &[Covered],
+) -> anyhow::Result<Vec<Source>> {
+    const KEPT_PREFERENCE: usize = 0;
+    const LOCATION_PREFERENCE: usize = 1;
+    const FIRST_NODE_PREFERENCE: usize = 2;
+
+    for node in &args.prefer_node {
+        ensure!(
+            survivors.iter().any(|survivor| survivor.survey.node == *node),
+            "node {node} is not among the survivors: start it, or name its data directory with --node-data"
+        );
+    }
+
+    let mut sources = Vec::new();
+    for survivor in survivors {
+        let chosen = args.prefer_node.iter().position(|&node| node == survivor.survey.node);
+
+        let mut source = Source::of_node(&survivor.survey);
+        source.is_kept = survivor.is_kept;
+        source.preference = match survivor.is_kept {
+            true => Some(KEPT_PREFERENCE),
+            false => chosen.map(|position| FIRST_NODE_PREFERENCE + position),
+        };
+        for shard in survivor.shards_differing_from(covered).await? {
+            source.set_differs_from_archive(shard);
+        }
+        sources.push(source);
+    }
+
+    if !location_ends.is_empty() {
+        let mut location = Source::of_location(
+            location_ends
+                .iter()
+                .map(|(plan, last)| (*last, plan.end.source != source::Source::Survivor)),
+        );
+        location.preference = args.prefer_location.then_some(LOCATION_PREFERENCE);
+        sources.push(location);
+    }
+    Ok(sources)
+}
+
+/// Returns the refusal that says what each source has of the contested shards.
+async fn different_histories(
+    survivors: &[Survivor],
+    plans: &[ShardPlan<'_>],
+    selections: &[Selection],
+) -> anyhow::Error {
+    let mut rows = Vec::new();
+    let mut shards: Vec<u32> = Vec::new();
+    let mut doubts = BTreeSet::new();
+    for (shard, selection) in (0..).zip(selections).filter(|(_, it)| !it.contested.is_empty()) {
+        shards.push(shard);
+        for &position in &selection.contested {
+            let Some(survivor) = survivors.get(position) else {
+                let end = &plans[shard as usize].end;
+                rows.push(row![shard, LOCATION, end.index, "-", time::shown(end.until)]);
+                continue;
+            };
+
+            let (name, doubt) = (survivor.name(), &survivor.survey.doubt);
+            doubts.extend((!doubt.is_empty()).then(|| format!("On {name}, {doubt}.\n")));
+            let moment = survivor.open_with_moment(shard).await.ok().map(|(moment, _)| moment);
+            rows.push(row![
+                shard,
+                name,
+                or_dash(moment.map(|it| it.index)),
+                or_dash(moment.map(|it| it.revision)),
+                or_dash(moment.map(|it| time::shown(time::from_ms(it.clock_ms))))
+            ]);
+        }
+    }
+
+    let location_flag = if plans.is_empty() { "" } else { " or --prefer-location" };
+    anyhow!(
+        "the sources have different histories of {}, so no backup was made. Each may have sales that the others \
+         lack.\n\n{}\n\n{}Choose one with --prefer-node ID{location_flag}. Of two stores of one node, name only one. To \
+         compare their orders first, make a backup of each: see docs/operate/disasters.md#survivors-that-disagree",
+        named("shard", &shards),
+        table(&["SHARD", "SOURCE", "INDEX", "REVISION", "ENDS AT"], rows),
+        String::from_iter(doubts),
+    )
+}
+
+/// Refuses to add the backup to a location that may have another history of the cluster. A restore takes each shard from
+/// the longest log in a location, and so would drop the archive's sales, or overrule the operator's choice.
+async fn check_location(
+    location: &Location,
+    cluster: &str,
+    stores: &Stores,
+    survivors: &[Survivor],
+    selections: &[Selection],
+) -> anyhow::Result<()> {
+    let catalog = Box::pin(Catalog::without_segments(location)).await?;
+    let candidates = catalog.lineage.candidates(cluster, stores);
+    let Some(history) = candidates.first() else { return Ok(()) };
+
+    ensure!(
+        selections.iter().all(|selection| selection.left_out.is_empty()),
+        "{location} may have the history that you leave out, and a restore from there could mix the two. So no \
+         backup was made: name a new directory for it"
+    );
+
+    let Some(archive) = catalog.archives.get(&history.name) else { return Ok(()) };
+    for survivor in survivors {
+        let shards = survivor.shards_differing_from(&archive.covered).await?;
+        ensure!(
+            shards.is_empty(),
+            "{} and the log archive in {location} have different histories of {}, so no backup was made. Each may \
+             have sales that the other lacks. To go on with the archive's, restore that location as it is. To save the \
+             node's, name a new directory",
+            survivor.name(),
+            named("shard", &shards)
+        );
+    }
+    Ok(())
+}
+
 /// Returns the cluster's id and its number of shards.
 pub fn cluster_of(surveys: &[&v1::SurveyReply]) -> anyhow::Result<(String, u32)> {
     let first =
@@ -256,12 +441,11 @@ pub fn cluster_of(surveys: &[&v1::SurveyReply]) -> anyhow::Result<(String, u32)>
     Ok((cluster, first.shards))
 }
 
-/// Returns the positions of the surveys that have a readable replica of the shard, the most advanced first. A
-/// forked store precedes all others: it was named in order to save what they lack.
+/// Returns the positions of the surveys that have a readable replica of the shard, the most advanced first.
 pub fn ranked(surveys: &[&v1::SurveyReply], shard: u32) -> Vec<usize> {
     let ends = surveys.iter().enumerate().filter_map(|(position, survey)| {
         let it = survey.replicas.iter().find(|it| it.shard == shard && it.error.is_empty())?;
-        Some((std::cmp::Reverse((survey.is_forked, it.term, it.leader, it.index)), position))
+        Some((std::cmp::Reverse((it.term, it.leader, it.index)), position))
     });
     ends.collect::<BTreeSet<_>>().into_iter().map(|(_, position)| position).collect()
 }
@@ -345,14 +529,18 @@ async fn running(
     if let Ok(map) = admin::map(endpoints).await {
         addrs.extend(map.nodes.into_iter().map(|node| node.addr));
     }
-    let asked = addrs.into_iter().map(|addr| async move { (admin::survey(&addr).await, addr) });
+    let asked = addrs.into_iter().map(|addr| async move {
+        (admin::survey(&addr, v1::SurveyRequest::default()).await, addr)
+    });
     let mut found: Vec<Survivor> = Vec::new();
     for (answer, addr) in join_all(asked).await {
         let is_known = |survey: &v1::SurveyReply| found.iter().any(|it| it.survey == *survey);
         match answer {
             // One node may have several addresses.
             Ok(Ok(survey)) if is_known(&survey) => {}
-            Ok(Ok(survey)) => found.push(Survivor { place: Place::Running { addr }, survey }),
+            Ok(Ok(survey)) => {
+                found.push(Survivor { place: Place::Running { addr }, survey, is_kept: false })
+            }
             Ok(Err(status)) if status.code() == Code::Unimplemented => bail!(
                 "the node at {addr} runs an earlier version, which can't do this. Stop it, and run this command on \
                  its machine with --node-data and its data directory"
@@ -376,15 +564,42 @@ async fn stopped(data: &Path, scratch: &Path) -> anyhow::Result<Survivor> {
     // The copy has the names, addresses and password hashes of all users.
     let copy = source::private_dir(scratch)?;
     let surveys: Vec<v1::SurveyReply> =
-        read_survivor(data, copy.path(), None)?.try_collect().await?;
+        read_survivor(data, copy.path(), &[])?.try_collect().await?;
     let mut survey = surveys.into_iter().next().context("rowlock-node printed nothing")?;
 
     // The cluster has gone on without a kept store, so that is a history of its own too.
-    survey.is_forked |= data.join(KEPT_LABEL).exists();
-    Ok(Survivor { place: Place::Stopped { data: data.to_owned(), copy }, survey })
+    let is_kept = data.join(KEPT_LABEL).exists();
+    survey.is_forked |= is_kept;
+    Ok(Survivor { place: Place::Stopped { data: data.to_owned(), copy }, survey, is_kept })
 }
 
 impl Survivor {
+    fn name(&self) -> String {
+        match &self.place {
+            Place::Running { .. } => format!("node {}", self.survey.node),
+            Place::Stopped { data, .. } => {
+                format!("node {} in {}", self.survey.node, data.display())
+            }
+        }
+    }
+
+    /// Returns the shards in which this node has committed another entry where an archive ends. Log ids don't show
+    /// that, since an old copy can lead the same term as its original did.
+    async fn shards_differing_from(&self, covered: &[Covered]) -> anyhow::Result<Vec<u32>> {
+        if covered.iter().all(|end| end.checksum.is_none()) {
+            return Ok(Vec::new());
+        }
+
+        let survey = self.place.survey(covered.iter().map(|end| end.index).collect()).await;
+        let survey =
+            survey.with_context(|| format!("compare {} with the log archive", self.name()))?;
+        let differs = |replica: &&v1::SurvivingReplica| {
+            let archived = covered.get(replica.shard as usize).and_then(|end| end.checksum);
+            archived.zip(replica.entry_checksum).is_some_and(|(archived, own)| archived != own)
+        };
+        Ok(survey.replicas.iter().filter(differs).map(|replica| replica.shard).collect())
+    }
+
     /// Returns the node's store if it has data. A running node also names those that it had before a repair.
     async fn stores(&self) -> Vec<(u64, u64)> {
         let v1::SurveyReply { node, incarnation, replicas, .. } = &self.survey;
@@ -417,21 +632,42 @@ impl Survivor {
 
     /// Returns a shard's parts, and the last entry that they include. A halted replica ends before its log does.
     async fn open(&self, shard: u32) -> anyhow::Result<(LogId, Parts)> {
-        let mut parts = self.place.parts(shard).await?;
-        let first = parts.try_next().await?.unwrap_or_default();
-        let v1::SavedMoment { term, index, .. } =
-            first.moment.context("the node sent no snapshot")?;
+        let (v1::SavedMoment { term, index, .. }, parts) = self.open_with_moment(shard).await?;
         let surveyed = self
             .survey
             .replicas
             .iter()
             .find(|it| (it.shard, it.term, it.index) == (shard, term, index));
         let last = LogId { term, leader: surveyed.map(|it| it.leader), index };
-        Ok((last, stream::iter([Ok(first)]).chain(parts).boxed()))
+        Ok((last, parts))
+    }
+
+    async fn open_with_moment(&self, shard: u32) -> anyhow::Result<(v1::SavedMoment, Parts)> {
+        let mut parts = self.place.parts(shard).await?;
+        let first = parts.try_next().await?.unwrap_or_default();
+        let moment = first.moment.context("the node sent no snapshot")?;
+        Ok((moment, stream::iter([Ok(first)]).chain(parts).boxed()))
     }
 }
 
 impl Place {
+    /// Surveys the store again, for the checksum of one entry in each shard.
+    async fn survey(&self, entry_indexes: Vec<u64>) -> anyhow::Result<v1::SurveyReply> {
+        match self {
+            Self::Running { addr } => {
+                let request = v1::SurveyRequest { entry_indexes };
+                admin::survey(addr, request).await?.map_err(admin::status_error)
+            }
+            Self::Stopped { data, copy } => {
+                let flags: Vec<_> =
+                    entry_indexes.iter().map(|index| format!("--entry-index={index}")).collect();
+                let surveys: Vec<v1::SurveyReply> =
+                    read_survivor(data, copy.path(), &flags)?.try_collect().await?;
+                surveys.into_iter().next().context("rowlock-node printed nothing")
+            }
+        }
+    }
+
     async fn parts(&self, shard: u32) -> anyhow::Result<Parts> {
         match self {
             Self::Running { addr } => {
@@ -443,7 +679,9 @@ impl Place {
                     .map_err(admin::status_error)
                     .boxed())
             }
-            Self::Stopped { data, copy } => read_survivor(data, copy.path(), Some(shard)),
+            Self::Stopped { data, copy } => {
+                read_survivor(data, copy.path(), &[format!("--shard={shard}")])
+            }
         }
     }
 }
@@ -463,12 +701,12 @@ impl Drop for Reader {
 fn read_survivor<M: Message + Default + 'static>(
     data: &Path,
     copy: &Path,
-    shard: Option<u32>,
+    flags: &[String],
 ) -> anyhow::Result<BoxStream<'static, anyhow::Result<M>>> {
     let errors = copy.join("errors");
     let mut command = Command::new(process::beside("rowlock-node")?);
     command.arg("read-survivor").arg("--data").arg(data).arg("--copy").arg(copy.join("store"));
-    command.args(shard.map(|shard| format!("--shard={shard}")));
+    command.args(flags);
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(File::create(&errors)?);
     let mut child = Reader(command.spawn().context("start rowlock-node")?);
     let printed = BufReader::new(child.0.stdout.take().context("read the output of rowlock-node")?);

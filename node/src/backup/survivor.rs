@@ -33,10 +33,14 @@ use rowlock_raft_store::audit::ChangeBytes;
 use rowlock_raft_store::engine::doubt::Doubt;
 use rowlock_raft_store::engine::mark::Marking;
 use rowlock_raft_store::engine::wal;
+use rowlock_raft_store::log::history::Committed;
+use rowlock_raft_store::raft_bytes;
 use rowlock_raft_store::reserve::Level;
 use rowlock_raft_store::snapshot::{BackupPoint, SnapshotReader};
+use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_raft_store::store::{self, Identity, Store, Tuning};
 use rowlock_raft_store::types::LogId;
+use sha2::{Digest as _, Sha256};
 use tokio::sync::OwnedMutexGuard;
 
 use crate::base::change_bytes::change_bytes;
@@ -64,6 +68,9 @@ pub struct Args {
     /// Print the parts of this shard from the copy. Without this flag: make the copy, and print its survey.
     #[arg(long)]
     shard: Option<u32>,
+    /// Survey the existing copy, with the checksum of this entry. Repeat it for each shard.
+    #[arg(long, conflicts_with = "shard")]
+    entry_index: Vec<u64>,
 }
 
 /// Prints protobuf messages, each framed as a chunk.
@@ -76,6 +83,9 @@ pub fn run(args: &Args) -> anyhow::Result<()> {
     let copy = StoreCopy { dir: args.copy.clone(), node, layout };
     let mut out = BufWriter::new(std::io::stdout().lock());
     match args.shard {
+        None if !args.entry_index.is_empty() => {
+            backup::write_chunk(&copy.survey(&args.entry_index)?.encode_to_vec(), &mut out)?;
+        }
         None => {
             copy_files(&args.data.join("store"), &copy.dir)?;
             let loss = copy.prepare(&args.data)?;
@@ -84,7 +94,8 @@ pub fn run(args: &Args) -> anyhow::Result<()> {
             let survey = v1::SurveyReply {
                 is_forked: doubt.fork.is_some(),
                 doubt: loss.unwrap_or(doubt.reason),
-                ..copy.survey()?
+                discarded_stores: discarded_stores(&args.data),
+                ..copy.survey(&[])?
             };
             backup::write_chunk(&survey.encode_to_vec(), &mut out)?;
         }
@@ -160,10 +171,50 @@ fn is_locked(store: &Path) -> anyhow::Result<bool> {
     Ok(lock.l_type != libc::c_short::try_from(libc::F_UNLCK)?)
 }
 
-/// Describes the end of a replica's log.
-pub(crate) fn surviving(shard: ShardId, last: LogId) -> v1::SurvivingReplica {
-    let (term, leader) = (last.leader_id.term, last.leader_id.node_id);
-    v1::SurvivingReplica { shard: shard.0, term, leader, index: last.index, error: String::new() }
+/// Returns the stores of all nodes that the cluster record in `data` lists as discarded. A survivor is read without its
+/// record too.
+pub(crate) fn discarded_stores(data: &Path) -> Vec<u64> {
+    let record = meta::load_record(data).ok().flatten().unwrap_or_default();
+    record.nodes.into_iter().flat_map(|node| node.discarded_stores).collect()
+}
+
+/// Describes a replica's log. Read `committed` before `last`, so that it is not ahead.
+pub(crate) fn surviving(
+    shard: ShardId,
+    committed: &[Committed],
+    last: LogId,
+    state: &StateHandle,
+    entry_indexes: &[u64],
+) -> v1::SurvivingReplica {
+    let to_wire = |entry: &Committed| v1::CommittedEntry {
+        term: entry.id.leader_id.term,
+        leader: entry.id.leader_id.node_id,
+        index: entry.id.index,
+        checksum: entry.checksum,
+    };
+
+    // A deposed leader rightly has other entries after its last committed one.
+    let is_committed = |index: &u64| committed.last().is_some_and(|last| *index <= last.id.index);
+    let wanted = entry_indexes.get(shard.0 as usize).copied().filter(is_committed);
+
+    v1::SurvivingReplica {
+        shard: shard.0,
+        term: last.leader_id.term,
+        leader: last.leader_id.node_id,
+        index: last.index,
+        error: String::new(),
+        committed: committed.iter().map(to_wire).collect(),
+        entry_checksum: wanted.and_then(|index| entry_checksum(state, index)),
+    }
+}
+
+/// Returns the checksum that a log archive records of its last entry.
+fn entry_checksum(state: &StateHandle, index: u64) -> Option<u32> {
+    let entries = state.log_entries(index, index + 1).ok()?;
+    let entry = entries.first().filter(|entry| entry.log_id.index == index)?;
+
+    let hash = Sha256::digest(raft_bytes::encode_entry(entry));
+    Some(u32::from_be_bytes([hash[0], hash[1], hash[2], hash[3]]))
 }
 
 /// The state of a shard after its whole log.
@@ -243,11 +294,15 @@ impl StoreCopy {
         Ok((store, group))
     }
 
-    fn survey(&self) -> anyhow::Result<v1::SurveyReply> {
+    fn survey(&self, entry_indexes: &[u64]) -> anyhow::Result<v1::SurveyReply> {
         let (shards, incarnation) =
             self.open().map(|it| (it.identity().replicas, it.incarnation()))?;
         let replicas = shards.into_keys().filter_map(|shard| match self.group(shard) {
-            Ok((_store, group)) => group.log.last().map(|last| surviving(shard, last)),
+            Ok((store, group)) => {
+                let committed = store.histories().remove(&shard).unwrap_or_default();
+                let last = group.log.last()?;
+                Some(surviving(shard, &committed, last, &group.state, entry_indexes))
+            }
             Err(error) => {
                 let error = format!("{error:#}");
                 Some(v1::SurvivingReplica { shard: shard.0, error, ..Default::default() })
@@ -330,8 +385,8 @@ impl Checkpoint {
         Ok(checkpoint)
     }
 
-    pub(crate) fn survey(&self) -> anyhow::Result<v1::SurveyReply> {
-        self.copy.survey()
+    pub(crate) fn survey(&self, entry_indexes: &[u64]) -> anyhow::Result<v1::SurveyReply> {
+        self.copy.survey(entry_indexes)
     }
 
     /// Saves a shard. Keep the checkpoint until the shard is read.

@@ -38,6 +38,7 @@ use crate::base::clock::Clock;
 use crate::base::meta::CurrentMap;
 use crate::base::version::Versions;
 use crate::group::{Group, Groups};
+use crate::health::integrity::Suspension;
 use crate::health::superseded::Successors;
 use crate::membership::host::{await_founders, founders};
 use crate::membership::upgrade;
@@ -113,28 +114,49 @@ impl Service {
 
     async fn survey(
         &self,
-        _request: Request<v1::SurveyRequest>,
+        request: Request<v1::SurveyRequest>,
     ) -> Result<Response<v1::SurveyReply>, Status> {
-        if let Some(reason) = &self.suspended {
+        let entry_indexes = request.into_inner().entry_indexes;
+        let survey = if self.suspended.is_some() {
             let copy = self.copy_closed_store().await?;
-            let survey = blocking(move || copy.survey()).await?;
-            let survey =
-                survey.map_err(|error| Status::failed_precondition(format!("{error:#}")))?;
-            return Ok(Response::new(v1::SurveyReply { doubt: reason.clone(), ..survey }));
-        }
-
-        let layout = self.map.borrow().layout;
-        let surviving = |group: Arc<Group>| {
-            Some(survivor::surviving(group.shard(), group.state().last_log_id()?))
+            let survey = blocking(move || copy.survey(&entry_indexes)).await?;
+            survey.map_err(|error| Status::failed_precondition(format!("{error:#}")))?
+        } else {
+            let service = self.clone();
+            blocking(move || service.survey_open_store(&entry_indexes)).await?
         };
+
+        let data = Arc::clone(&self.data);
+        let (suspension, discarded_stores) = blocking(move || {
+            (Suspension::load(&data).ok().flatten(), survivor::discarded_stores(&data))
+        })
+        .await?;
+        let has_fork = suspension.is_some_and(|suspension| suspension.fork.is_some());
         Ok(Response::new(v1::SurveyReply {
+            doubt: self.suspended.clone().unwrap_or_default(),
+            is_forked: self.suspended.is_some() && has_fork,
+            discarded_stores,
+            ..survey
+        }))
+    }
+
+    fn survey_open_store(&self, entry_indexes: &[u64]) -> v1::SurveyReply {
+        let layout = self.map.borrow().layout;
+        let histories = self.store.histories();
+        let surviving = |group: Arc<Group>| {
+            let (shard, state) = (group.shard(), group.state());
+            let committed = histories.get(&shard).map_or(&[][..], Vec::as_slice);
+            Some(survivor::surviving(shard, committed, state.last_log_id()?, state, entry_indexes))
+        };
+
+        v1::SurveyReply {
             node: self.here.0,
             cluster: layout.cluster.0.to_vec().into(),
             shards: layout.shards,
             replicas: self.groups.iter().filter_map(surviving).collect(),
             incarnation: self.incarnation.0,
             ..v1::SurveyReply::default()
-        }))
+        }
     }
 
     async fn copy_closed_store(&self) -> Result<Checkpoint, Status> {

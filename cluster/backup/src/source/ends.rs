@@ -104,8 +104,13 @@ impl LogId {
 
     /// Returns true if this log has every committed entry of the other one, by the rule of Raft's elections.
     pub fn includes(self, other: Self) -> bool {
+        self.compare_leaders(other).then(self.index.cmp(&other.index)).is_ge()
+    }
+
+    /// Tells whose leader is the later one. If either is unknown, only the terms count.
+    pub(crate) fn compare_leaders(self, other: Self) -> std::cmp::Ordering {
         let (own, others) = self.leader.zip(other.leader).unwrap_or_default();
-        (self.term, own, self.index) >= (other.term, others, other.index)
+        (self.term, own).cmp(&(other.term, others))
     }
 }
 
@@ -116,7 +121,7 @@ pub struct Choice<'a> {
     pub reach: Reach<'a>,
     /// `None`: each shard gets the most that exists.
     pub at: Option<Timestamp>,
-    pub(super) archive: Option<&'a Archive>,
+    pub(crate) archive: Option<&'a Archive>,
     /// All backups of the same history.
     related: Vec<&'a Backup>,
 }

@@ -279,7 +279,10 @@ fn closed_store_is_copied_here_before_it_is_saved() {
     let steps = first_steps(suspend(forked), StepKind::Decision);
     let fetch = split(&steps[0]);
     assert_eq!(split(&fetch[1][2]), [["sudo", "tar", "-C", "/srv/it's/node", "-cf", "-", "."]]);
-    assert!(steps[1].ends_with("--node-data node-3-node rescue-3 --context shop"), "{steps:?}");
+    assert!(
+        steps[1].ends_with("--node-data node-3-node rescue-3 --prefer-node 3 --context shop"),
+        "{steps:?}"
+    );
 
     let repairable = v1::Suspension { can_be_repaired: true, ..in_doubt.clone() };
     let cures = first_steps(suspend(repairable), StepKind::Cure);

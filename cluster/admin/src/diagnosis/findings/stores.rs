@@ -22,7 +22,7 @@ impl Checks<'_> {
         };
 
         let save = format!("backup create --from-survivor --node-data {source} rescue-{node}");
-        finding.step(action, &self.rowctl(&save))
+        finding.step(action, &self.rowctl(&format!("{save} --prefer-node {node}")))
     }
 
     /// Adds the steps for nodes with the alarm `replica-damaged`.
