@@ -2,6 +2,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::*;
 use crate::engine::reserve::is_no_space;
+use crate::engine::rocks::Recovery;
 use crate::engine::{Batch, Engine as _};
 
 const TOTAL_BYTES: u64 = 64 * MIB;
@@ -30,6 +31,36 @@ impl SmallDisk {
     }
 
     fn open(&self, write_buffer_bytes: usize) -> Monitor {
+        self.open_as(Setup { write_buffer_bytes, ..Setup::default() })
+    }
+
+    /// Opens a store that watches its files, and writes rows with the numbers below `rows` to its log.
+    fn open_watched(&self, rows: u32) -> Monitor {
+        let mut monitor = self.open_as(Setup { has_mark: true, ..Setup::default() });
+        for number in 0..rows {
+            write(&monitor, number);
+            monitor.round();
+        }
+        monitor.engine.secure_mark().unwrap();
+        monitor
+    }
+
+    /// Counts the rows that a node would find if it were killed and started again.
+    fn rows_on_disk(&self) -> usize {
+        let image = tempfile::tempdir().unwrap();
+        for file in fs::read_dir(self.root.path().join("store")).unwrap().map(Result::unwrap) {
+            fs::copy(file.path(), image.path().join(file.file_name())).ok();
+        }
+
+        // RocksDB deletes a flushed log in the background, so the image may or may not have it. It must not be checked.
+        let setup = Setup { recovery: Recovery::TolerateTail, ..Setup::default() };
+        let engine = RocksEngine::open_as(image.path(), setup).unwrap();
+        let has_row =
+            |number: &u32| engine.get(Space::Log, &number.to_be_bytes()).unwrap().is_some();
+        (0..100).filter(has_row).count()
+    }
+
+    fn open_as(&self, setup: Setup) -> Monitor {
         let (root, taken) = (self.root.path().to_owned(), Arc::clone(&self.taken));
         let measure = move |_: &Path| {
             let used = used_bytes(&root) + taken.load(Ordering::Relaxed);
@@ -39,7 +70,6 @@ impl SmallDisk {
                 total_bytes: TOTAL_BYTES,
             })
         };
-        let setup = Setup { write_buffer_bytes, ..Setup::default() };
         let dir = self.root.path().join("store");
         let mut monitor = Monitor::open(&dir, setup, Limits::default(), Box::new(measure)).unwrap();
         monitor.round();
@@ -207,4 +237,77 @@ fn deleted_or_sparse_ballast_is_allocated_again() {
 fn full_disk_is_recognised_among_the_causes_of_an_error() {
     assert!(is_no_space(&crate::store::Error::Dir(Errno::ENOSPC.into())));
     assert!(!is_no_space(&crate::store::Error::Dir(Errno::EIO.into())));
+}
+
+/// Ways in which a clean-up takes a log from a running store.
+const DELETE: fn(&Path) = |log| fs::remove_file(log).unwrap();
+const RENAME: fn(&Path) = |log| fs::rename(log, log.with_extension("log.1")).unwrap();
+const EMPTY: fn(&Path) = |log| fs::write(log, "").unwrap();
+
+#[test]
+fn p3_log_that_is_lost_on_a_full_disk_stops_writes_and_is_flushed_once_there_is_room() {
+    for clean_up in [DELETE, RENAME, EMPTY] {
+        // This log is larger than the ballast.
+        let disk = SmallDisk::new();
+        let mut monitor = disk.open_watched(80);
+        clean_up(&monitor.log.path);
+
+        for _ in 0..2 {
+            disk.fill();
+            monitor.engine.secure_mark().unwrap();
+            let usage = monitor.round();
+            assert_eq!((disk.tables(), usage.level), (0, Level::Exhausted));
+            assert!(usage.missing_bytes >= 10 * MIB, "{usage:?}");
+        }
+
+        disk.free();
+        monitor.engine.secure_mark().unwrap();
+        assert_eq!(monitor.round().level, Level::Normal);
+        assert_eq!((disk.tables(), disk.rows_on_disk()), (1, 80));
+    }
+}
+
+#[test]
+fn p3_log_that_is_deleted_on_a_full_disk_is_copied_into_the_reserve_with_all_later_writes() {
+    for clean_up in [DELETE, RENAME] {
+        let disk = SmallDisk::new();
+        let monitor = disk.open_watched(4);
+
+        // The second clean-up takes the copy.
+        for rows in [4, 5] {
+            clean_up(&monitor.log.path);
+            disk.fill();
+            monitor.engine.secure_mark().unwrap();
+            assert_eq!((disk.tables(), disk.rows_on_disk()), (0, rows));
+
+            write(&monitor, u32::try_from(rows).unwrap());
+            assert_eq!(disk.rows_on_disk(), rows + 1);
+        }
+    }
+}
+
+#[test]
+fn renamed_log_that_is_put_back_needs_no_flush() {
+    let disk = SmallDisk::new();
+    let mut monitor = disk.open_watched(4);
+    let log = monitor.log.path.clone();
+    RENAME(&log);
+    disk.fill();
+    monitor.engine.secure_mark().unwrap();
+
+    fs::rename(log.with_extension("log.1"), &log).unwrap();
+    write(&monitor, 4);
+    monitor.engine.secure_mark().unwrap();
+    assert_eq!(monitor.round().level, Level::Low);
+    assert_eq!((disk.tables(), disk.rows_on_disk()), (0, 5));
+}
+
+#[test]
+fn emptied_log_is_preallocated_again_where_its_writes_go_on() {
+    let disk = SmallDisk::new();
+    let mut monitor = disk.open_watched(80);
+    EMPTY(&monitor.log.path);
+
+    monitor.round();
+    assert!(write(&monitor, 80));
 }

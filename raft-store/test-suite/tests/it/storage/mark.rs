@@ -328,6 +328,29 @@ fn p3_log_and_mark_that_are_deleted_or_cut_under_a_running_store_are_saved_from_
 }
 
 #[test]
+fn p3_store_whose_flush_of_a_deleted_log_fails_opens_again_with_all_writes() {
+    let data = TempDir::new().unwrap();
+    let (replica, _) = live(data.path(), false);
+    replica.store.engine().secure_mark().unwrap();
+
+    // RocksDB can't create a table where a directory has its name.
+    let tables = (0..200).map(|number| data.path().join(format!("store/{number:06}.sst")));
+    let obstacles: Vec<_> = tables.filter(|table| fs::create_dir(table).is_ok()).collect();
+    for name in read_image(data.path()).keys().filter(|name| name.ends_with(".log")) {
+        fs::remove_file(data.path().join(name)).unwrap();
+    }
+
+    let fault = replica.store.close().unwrap_err();
+    assert_eq!(fault.doubt(), None);
+    drop(replica);
+
+    for obstacle in obstacles {
+        fs::remove_dir(obstacle).unwrap();
+    }
+    assert_eq!(indexes(open(data.path()).unwrap()), Vec::from_iter(0..STORY));
+}
+
+#[test]
 fn p3_store_whose_directory_is_deleted_stops_acknowledging() {
     let data = TempDir::new().unwrap();
     let mut replica = open(data.path()).unwrap();
