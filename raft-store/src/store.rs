@@ -634,6 +634,17 @@ impl Store {
         }
 
         self.disk.sync()?;
-        self.disk.secure_mark()
+        self.disk.secure_mark()?;
+
+        if self.has_writes_only_in_memory() {
+            let cause = std::io::Error::from(std::io::ErrorKind::StorageFull);
+            return Err(self.disk.raise("save a lost write-ahead log", cause));
+        }
+        Ok(())
+    }
+
+    /// Returns true if closing the store would lose synced writes, since their log is lost and waits for room.
+    pub fn has_writes_only_in_memory(&self) -> bool {
+        self.engine().lost_log().is_some_and(|lost| !lost.is_copied)
     }
 }

@@ -80,6 +80,8 @@ pub const HUNG: Duration = Duration::from_secs(2);
 /// Without a peer to compare with, the limits are higher.
 const STARVED_ALONE_PERCENT: u32 = 60;
 const SLOW_ALONE_FACTOR: u32 = 10;
+const LOG_LOST: &str = "a write-ahead log was deleted or cut short, so the node takes no writes. Keep it running, \
+    since it may have the only copy of that log";
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Kind {
@@ -158,6 +160,7 @@ impl State {
         let reserve = match level {
             Level::Normal => return None,
             Level::Low => format!("{} of the reserve are left", mib(reserve_bytes)),
+            Level::Exhausted if self.usage.is_log_lost => LOG_LOST.to_owned(),
             Level::Exhausted => "the reserve is used up, so the node takes no writes".to_owned(),
         };
         let (free, total, missing) =

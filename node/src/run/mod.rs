@@ -683,6 +683,9 @@ impl Core {
             return Err(anyhow::Error::new(fault).context(WhileServing));
         }
 
+        // No shard needs a released store.
+        released.run_until_cancelled(store::await_saved_log(&store)).await;
+
         // Some loops end with this token, also if the node stops in order to start again.
         stop.cancel();
         stopping.store(true, Ordering::Relaxed);

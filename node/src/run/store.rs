@@ -72,6 +72,18 @@ pub(super) async fn open_when_room(
     }
 }
 
+/// Delays a stop for as long as it would lose acknowledged writes.
+pub(super) async fn await_saved_log(store: &Store) {
+    let has_failed = || store.faults().borrow().is_some();
+
+    while store.has_writes_only_in_memory() && !has_failed() {
+        tracing::error!(
+            "a write-ahead log is lost, and the disk is full: the node stops once there is room to save it"
+        );
+        tokio::time::sleep(ROOM_POLL_INTERVAL).await;
+    }
+}
+
 fn open(config: &Config, map: &Map) -> anyhow::Result<Opened> {
     let recorded = Suspension::load(&config.data).context("read the file `store.doubt`")?;
     let is_accepted = recorded.as_ref().is_some_and(|recorded| recorded.is_accepted);

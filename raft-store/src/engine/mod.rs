@@ -32,7 +32,7 @@ pub use batch::{Batch, Op};
 
 use crate::engine::doubt::Doubt;
 use crate::engine::keys::{KeyRange, Space};
-use crate::engine::mark::Mark;
+use crate::engine::mark::{LostLog, Mark};
 
 /// Default limit of the files that an engine keeps open.
 pub const OPEN_FILES_MAX: u32 = 5_000;
@@ -137,6 +137,10 @@ pub trait Engine: Debug + Send + Sync + 'static {
     /// Confirms that the files which are being written still have their names, and syncs the mark.
     fn secure_mark(&self) -> Result<(), Error> {
         Ok(())
+    }
+    /// Returns the log that [`Self::secure_mark`] found lost, for as long as there is no room to save it.
+    fn lost_log(&self) -> Option<LostLog> {
+        None
     }
     /// Reads the engine's files past all caches, and verifies their checksums. Does not hold up writers. An error here
     /// does not affect other operations.

@@ -10,6 +10,8 @@
 //! - A memtable is full, and its flush would need a table file and a new log: RocksDB's own limits are raised, and this
 //!   module starts flushes, only when there is room. A compaction that runs out of space stops no writes.
 //! - The disk fills during a flush: that is a storage fault, and the store has to be opened again.
+//! - A log is deleted, and there is no room to save it (`mark/keeper.rs`): the level is exhausted, and no flush starts.
+//! - A log is cut short, which frees its preallocated space too: that space is allocated again.
 //! - The store is opened on a full disk: the last of the ballast is kept for that, and the logs are not flushed.
 //! - Released ballast looks like free space: the level returns to normal only when the whole reserve fits again.
 //! - The ballast is deleted, or was copied as a sparse file: it is measured by its blocks, and allocated again.
@@ -62,6 +64,8 @@ pub struct Usage {
     pub missing_bytes: u64,
     /// Space that can be used before the level becomes low.
     pub spare_bytes: u64,
+    /// The level is exhausted because a lost write-ahead log waits for room.
+    pub is_log_lost: bool,
 }
 
 /// Size and free space of a file system.

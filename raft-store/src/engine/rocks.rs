@@ -16,8 +16,9 @@ use rocksdb::{
     Env, Options, ReadOptions, WriteBatch,
 };
 
-use super::mark::Mark;
 use super::mark::keeper::Keeper;
+use super::mark::logs::Room;
+use super::mark::{LostLog, Mark};
 use super::{Batch, Engine, Error, OPEN_FILES_MAX, Op, Pace, Rows, View, scrub, wal};
 use crate::engine::keys::{KeyRange, Space};
 
@@ -339,7 +340,30 @@ impl RocksEngine {
 
     /// Writes memtables to table files, and waits for that.
     pub(crate) fn flush(&self, spaces: &[Space]) -> Result<(), Error> {
-        Ok(spaces.iter().try_for_each(|&space| self.db.flush_cf(handle(&self.db, space)))?)
+        self.protect_logs();
+        let flushed =
+            spaces.iter().try_for_each(|&space| self.db.flush_cf(handle(&self.db, space)));
+        // This also opens the log that the flush has begun, before a clean-up can delete it.
+        self.protect_logs();
+        Ok(flushed?)
+    }
+
+    /// Lets the copies of lost logs use the store's reserve.
+    pub(crate) fn use_reserve(&self, reserve: Box<dyn Room>) {
+        if let Some(keeper) = &self.mark {
+            keeper.use_reserve(reserve);
+        }
+    }
+
+    fn protect_logs(&self) {
+        if let Some(keeper) = &self.mark {
+            keeper.protect_logs(&self.db);
+        }
+    }
+
+    /// A failed write closes the store, and with it the last handles of deleted logs.
+    fn protect_logs_on_error(&self, written: Result<(), rocksdb::Error>) -> Result<(), Error> {
+        Ok(written.inspect_err(|_| self.protect_logs())?)
     }
 
     /// Compacts a column family fully, and returns the size of its files: its long-term size on disk.
@@ -374,11 +398,15 @@ impl Engine for RocksEngine {
                 }
             }
         }
-        Ok(self.db.write(writes)?)
+        self.protect_logs_on_error(self.db.write(writes))
     }
 
     fn sync(&self) -> Result<(), Error> {
-        Ok(self.db.flush_wal(true)?)
+        self.protect_logs_on_error(self.db.flush_wal(true))?;
+        if let Some(keeper) = &self.mark {
+            keeper.extend_copies(self.db.path());
+        }
+        Ok(())
     }
 
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
@@ -425,7 +453,11 @@ impl Engine for RocksEngine {
         keeper.secure(&self.db)?;
 
         // An idle store syncs nothing. What it last learnt of commits and of its peers should outlive the process.
-        Ok(self.db.flush_wal(false)?)
+        self.protect_logs_on_error(self.db.flush_wal(false))
+    }
+
+    fn lost_log(&self) -> Option<LostLog> {
+        self.mark.as_ref()?.lost_log()
     }
 
     fn check_files(&self, pace: &mut Pace<'_>) -> Result<(), Error> {

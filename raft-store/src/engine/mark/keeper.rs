@@ -7,135 +7,73 @@
 //! - The same happens to the mark: it is written anew.
 //! - RocksDB itself replaces a file while it is looked at: only a loss that a second look confirms counts.
 //! - The process has no file descriptor left: the files are looked at in the next round.
+//!
+//! There is only one try for the flush of a lost log. RocksDB first records the log's length in its manifest, and does
+//! not open without that log until the last column family is flushed. After a failed flush it takes no writes, and its C
+//! API can't resume it. So a log is saved in these steps:
+//!
+//! 1. The log is put back as a copy (`logs.rs`), which each later sync extends. This may use the reserve, and can be
+//!    tried again. It is impossible for a log that was cut short.
+//! 2. Without room for the flush, the store stays open and reports a [`LostLog`]. Released ballast does not count as
+//!    room, since the program that filled the disk could take it during the flush.
+//! 3. All column families are flushed. If that fails, the copy is completed, and the store can be opened again as after
+//!    any failed flush. Without a copy it is in doubt.
 
-use std::collections::BTreeMap;
 use std::fs::File;
-use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 use rocksdb::DB;
 
-use super::Mark;
 use super::file::{Files, MarkFile, Prefix};
-use super::inspect::{current_manifest, log_name, lost, manifest_name, numbered, unreadable};
+use super::inspect::{current_manifest, lost, manifest_name};
+use super::logs::{FreeSpace, Logs, Room};
+use super::seen::Seen;
+use super::{LostLog, Mark};
 use crate::engine::Error;
-use crate::engine::checksum::crc32;
+use crate::engine::doubt::Doubt;
 use crate::engine::keys::{self, Space};
-use crate::engine::rocks::{handle, oldest_needed_log};
+use crate::engine::rocks::handle;
 
-/// Bytes at the end of a file by which it is recognised.
-const SAMPLE_BYTES: u64 = 1 << 10;
-/// No record begins with this many zeros.
-const HEAD_BYTES: u64 = 7;
+const UNFLUSHED_BYTES: &str = "rocksdb.cur-size-all-mem-tables";
+/// Space that a flush needs beside its tables: for the manifest, the next log, and RocksDB's info log.
+const FLUSH_MARGIN_BYTES: u64 = 1 << 20;
 
-/// A file that only grows, as it was last seen.
-#[derive(Clone, Copy, Debug)]
-struct Seen {
-    inode: u64,
-    bytes: u64,
-    /// Checksum of the last bytes. RocksDB writes on at its old offset, so a file that was cut short soon has its
-    /// length again, with zeros in the place of what is lost.
-    end: u32,
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Returns the bytes before the offset `end`.
-fn sample(file: &File, end: u64) -> std::io::Result<Vec<u8>> {
-    let from = end.saturating_sub(SAMPLE_BYTES);
-    let mut bytes = vec![0; usize::try_from(end - from).expect("a sample is small")];
-    file.read_exact_at(&mut bytes, from)?;
-    Ok(bytes)
-}
-
-impl Seen {
-    /// Looks at a file, and fails unless it continues what was seen `before`.
-    fn look(dir: &Path, name: &str, before: Option<Self>) -> Result<Self, Error> {
-        let continued = File::open(dir.join(name)).and_then(|file| Self::continuing(&file, before));
-        continued.map_err(|error| unreadable(dir, name, error))?.ok_or_else(|| lost(name))
-    }
-
-    fn continuing(file: &File, before: Option<Self>) -> std::io::Result<Option<Self>> {
-        let found = file.metadata()?;
-        let now = Self {
-            inode: found.ino(),
-            bytes: found.len(),
-            end: crc32(&sample(file, found.len())?),
-        };
-
-        let was_emptied =
-            now.bytes >= HEAD_BYTES && sample(file, HEAD_BYTES)?.iter().all(|&byte| byte == 0);
-        let continues = match before {
-            Some(before) if before.inode != now.inode || before.bytes > now.bytes => false,
-            Some(before) => crc32(&sample(file, before.bytes)?) == before.end,
-            None => true,
-        };
-        Ok((continues && !was_emptied).then_some(now))
-    }
-}
-
-/// The files that RocksDB appends to, by number.
+/// The manifest as it was last seen, with its number.
 #[derive(Debug, Default)]
-struct Watched {
-    manifest: Option<(u64, Seen)>,
-    logs: BTreeMap<u64, Seen>,
-    /// Lengths of the logs at the opening. A store that opens on a full disk keeps its old logs, and RocksDB does not
-    /// record how long they are.
-    inherited: BTreeMap<u64, u64>,
-}
+struct Manifest(Option<(u64, Seen)>);
 
-impl Watched {
-    fn look_at_manifest(&mut self, dir: &Path) -> Result<Prefix, Error> {
+impl Manifest {
+    fn look(&mut self, dir: &Path) -> Result<Prefix, Error> {
         let number = current_manifest(dir)?;
-        let before = match self.manifest {
+        let before = match self.0 {
             Some((known, _)) if known > number => return Err(lost(&manifest_name(known))),
             Some((known, seen)) => (known == number).then_some(seen),
             None => None,
         };
 
         let seen = Seen::look(dir, &manifest_name(number), before)?;
-        self.manifest = Some((number, seen));
+        self.0 = Some((number, seen));
         Ok(Prefix { number, bytes: seen.bytes })
     }
 
-    fn look_at_logs(&mut self, db: &DB) -> Result<Vec<Prefix>, Error> {
-        let oldest = oldest_needed_log(db)?;
-        self.logs.retain(|&number, _| number >= oldest);
-
-        let mut numbers = numbered(db.path(), ".log")?;
-        numbers.retain(|number| *number >= oldest && !self.logs.contains_key(number));
-        numbers.extend(self.logs.keys());
-        for number in numbers {
-            let before = self.logs.get(&number).copied();
-            self.logs.insert(number, Seen::look(db.path(), &log_name(number), before)?);
-        }
-
-        // A log can be deleted before it was ever seen.
-        if self.logs.is_empty() {
-            return Err(lost(&log_name(oldest)));
-        }
-
-        let prefix = |&number: &u64| Prefix {
-            number,
-            bytes: self.inherited.get(&number).copied().unwrap_or(0),
-        };
-        Ok(self.logs.keys().map(prefix).collect())
+    fn look_twice(&mut self, dir: &Path) -> Result<Prefix, Error> {
+        self.look(dir).or_else(|_| self.look(dir))
     }
+}
 
-    fn look(&mut self, db: &DB) -> Result<Files, Error> {
-        let dir = db.path();
-        let manifest = self.look_at_manifest(dir).or_else(|_| self.look_at_manifest(dir))?;
+/// Returns the free space at which a flush of all column families may begin.
+fn room_for_flush(db: &DB) -> u64 {
+    let unflushed = |space| db.property_int_value_cf(handle(db, space), UNFLUSHED_BYTES);
+    let bytes: u64 = Space::ALL.into_iter().filter_map(|space| unflushed(space).ok()?).sum();
 
-        let logs = match self.look_at_logs(db).or_else(|_| self.look_at_logs(db)) {
-            Err(Error::InDoubt(doubt)) => {
-                tracing::warn!(%doubt, "saving a lost write-ahead log from memory. The store's *.log files are data: never delete or rotate them");
-                flush_all(db).map_err(|_| doubt)?;
-                self.look_at_logs(db)?
-            }
-            looked => looked?,
-        };
-
-        Ok(Files { manifest, logs })
-    }
+    // Twice the size, since a compaction or another program may write to the same disk meanwhile.
+    2 * bytes + FLUSH_MARGIN_BYTES
 }
 
 /// Moves all writes into tables, so that no existing write-ahead log is needed any more.
@@ -156,26 +94,56 @@ fn make_durable(dir: &Path, files: &Files) -> std::io::Result<()> {
 pub(crate) struct Keeper {
     /// `None` until the first sync, which brings the store's incarnation.
     file: Mutex<Option<MarkFile>>,
-    watched: Mutex<Watched>,
+    /// Locked for a whole round, so that rounds take turns.
+    manifest: Mutex<Manifest>,
+    /// Never locked during a flush, since syncs may need it.
+    logs: Mutex<Logs>,
+    /// Set before a log is copied. While it is not, a sync need not lock `logs`.
+    may_have_copies: AtomicBool,
+    lost_log: Mutex<Option<LostLog>>,
+    reserve: OnceLock<Box<dyn Room>>,
     at_opening: Files,
 }
 
 impl Keeper {
     /// Call this before the first write to the database.
     pub(crate) fn new(db: &DB) -> Result<Self, Error> {
-        let mut watched = Watched::default();
-        watched.look_at_logs(db)?;
-        let closed_logs = watched.logs.iter().rev().skip(1);
-        watched.inherited = closed_logs.map(|(&number, seen)| (number, seen.bytes)).collect();
+        let mut logs = Logs::at_opening(db)?;
+        let mut manifest = Manifest::default();
 
-        let at_opening = watched.look(db)?;
+        let at_opening = Files { manifest: manifest.look_twice(db.path())?, logs: logs.look(db)? };
         make_durable(db.path(), &at_opening).map_err(Error::Mark)?;
 
-        Ok(Self { file: Mutex::new(None), watched: Mutex::new(watched), at_opening })
+        Ok(Self {
+            file: Mutex::new(None),
+            manifest: Mutex::new(manifest),
+            logs: Mutex::new(logs),
+            may_have_copies: AtomicBool::new(false),
+            lost_log: Mutex::new(None),
+            reserve: OnceLock::new(),
+            at_opening,
+        })
+    }
+
+    /// Lets the copies of lost logs use the store's reserve.
+    pub(crate) fn use_reserve(&self, reserve: Box<dyn Room>) {
+        self.reserve.set(reserve).expect("a store has one reserve");
+    }
+
+    fn room(&self) -> &dyn Room {
+        match self.reserve.get() {
+            Some(reserve) => &**reserve,
+            None => &FreeSpace,
+        }
     }
 
     fn file(&self) -> MutexGuard<'_, Option<MarkFile>> {
-        self.file.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.file)
+    }
+
+    /// See [`crate::engine::Engine::lost_log`].
+    pub(crate) fn lost_log(&self) -> Option<LostLog> {
+        *lock(&self.lost_log)
     }
 
     pub(crate) fn write(&self, dir: &Path, mark: Mark) -> std::io::Result<()> {
@@ -189,9 +157,26 @@ impl Keeper {
 
     /// See [`crate::engine::Engine::secure_mark`].
     pub(crate) fn secure(&self, db: &DB) -> Result<(), Error> {
-        let mut watched = self.watched.lock().unwrap_or_else(PoisonError::into_inner);
-        let recorded =
-            watched.look(db).and_then(|files| self.record(db.path(), files).map_err(Error::Mark));
+        let mut manifest = lock(&self.manifest);
+
+        let mut looked = self.look(db, &mut manifest);
+        if let Ok(Err(doubt)) = &looked
+            && self.save_lost_log(db, doubt)?
+        {
+            looked = self.look(db, &mut manifest);
+        }
+
+        let recorded = match looked {
+            Ok(Ok(files)) => {
+                if lock(&self.lost_log).take().is_some() {
+                    tracing::info!("the lost write-ahead log is saved");
+                }
+                self.record(db.path(), files).map_err(Error::Mark)
+            }
+            // The mark keeps naming the lost log, so that a start without it is refused. The next round tries again.
+            Ok(Err(_)) => Ok(()),
+            Err(error) => Err(error),
+        };
         match recorded {
             Ok(()) => {}
             Err(error @ Error::InDoubt(_)) => return Err(error),
@@ -200,6 +185,73 @@ impl Keeper {
 
         let dirty = self.file().as_mut().and_then(MarkFile::take_dirty);
         dirty.map_or(Ok(()), |file| file.sync_data()).map_err(Error::Mark)
+    }
+
+    /// Returns the files that are in use. The inner error is the loss of a log, which the store can survive.
+    fn look(&self, db: &DB, manifest: &mut Manifest) -> Result<Result<Files, Doubt>, Error> {
+        let manifest = manifest.look_twice(db.path())?;
+
+        match self.look_at_logs(db) {
+            Ok(logs) => Ok(Ok(Files { manifest, logs })),
+            Err(Error::InDoubt(doubt)) => Ok(Err(doubt)),
+            Err(error) => Err(error),
+        }
+    }
+
+    fn look_at_logs(&self, db: &DB) -> Result<Vec<Prefix>, Error> {
+        let mut logs = lock(&self.logs);
+        let prefixes = logs.look(db).or_else(|_| logs.look(db))?;
+
+        self.may_have_copies.store(false, Ordering::SeqCst);
+        Ok(prefixes)
+    }
+
+    /// Takes the steps that the module describes. Returns false if the flush has to wait for room.
+    fn save_lost_log(&self, db: &DB, doubt: &Doubt) -> Result<bool, Error> {
+        let was_waiting = self.lost_log().is_some();
+        if !was_waiting {
+            tracing::warn!(%doubt, "saving a lost write-ahead log from memory. The store's *.log files are data: never delete or rotate them");
+        }
+        let is_copied = self.put_back_logs(db);
+
+        let needed_bytes = room_for_flush(db);
+        if self.room().free_bytes(db.path()).unwrap_or(0) < needed_bytes {
+            if !was_waiting {
+                tracing::error!(
+                    "the disk has no room to save the lost write-ahead log: keep this node running, and make room"
+                );
+            }
+            *lock(&self.lost_log) = Some(LostLog { needed_bytes, is_copied });
+            return Ok(false);
+        }
+
+        let Err(error) = flush_all(db) else { return Ok(true) };
+        if self.put_back_logs(db) {
+            return Err(error.into());
+        }
+        tracing::error!(%error, "could not save the lost write-ahead log");
+        Err(doubt.clone().into())
+    }
+
+    /// Returns true if the directory has all of every log.
+    fn put_back_logs(&self, db: &DB) -> bool {
+        let mut logs = lock(&self.logs);
+        self.may_have_copies.store(true, Ordering::SeqCst);
+        logs.put_back(db, self.room())
+    }
+
+    /// Puts lost logs back without waiting for the next round: around a flush, and before a failure closes the store.
+    pub(crate) fn protect_logs(&self, db: &DB) {
+        if matches!(self.look_at_logs(db), Err(Error::InDoubt(_))) {
+            self.put_back_logs(db);
+        }
+    }
+
+    /// Call this after each sync, so that what it made durable is in the copies too.
+    pub(crate) fn extend_copies(&self, dir: &Path) {
+        if self.may_have_copies.load(Ordering::SeqCst) {
+            lock(&self.logs).extend_copies(dir, self.room());
+        }
     }
 
     fn record(&self, dir: &Path, files: Files) -> std::io::Result<()> {

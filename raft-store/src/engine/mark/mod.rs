@@ -21,6 +21,10 @@ pub(crate) mod gaps;
 pub(crate) mod inspect;
 #[cfg(feature = "rocksdb")]
 pub(crate) mod keeper;
+#[cfg(feature = "rocksdb")]
+pub(crate) mod logs;
+#[cfg(feature = "rocksdb")]
+mod seen;
 
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread::JoinHandle;
@@ -69,6 +73,15 @@ impl Mark {
             Some(_) => Ok(()),
         }
     }
+}
+
+/// A write-ahead log was taken from under the open store, and the disk has no room for the flush that saves it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct LostLog {
+    /// Free space at which the flush begins.
+    pub needed_bytes: u64,
+    /// A copy has taken the log's place. Otherwise its writes are lost if the process ends.
+    pub is_copied: bool,
 }
 
 /// The thread that calls [`super::Engine::secure_mark`]. Dropping this ends it.

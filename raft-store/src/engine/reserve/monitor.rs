@@ -1,5 +1,6 @@
 //! The thread that keeps the reserve beside RocksDB's files.
 
+use std::fmt;
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
@@ -13,7 +14,10 @@ use nix::errno::Errno;
 use nix::fcntl::{FallocateFlags, PosixFadviseAdvice, fallocate, posix_fadvise};
 
 use super::{Level, Limits, MIB, OPEN_BYTES, Reserve, Usage, Volume};
+use crate::engine::Engine as _;
 use crate::engine::keys::Space;
+use crate::engine::mark::LostLog;
+use crate::engine::mark::logs::Room;
 use crate::engine::rocks::{RocksEngine, Setup};
 
 /// Reason why the engine can't be opened with a reserve.
@@ -102,7 +106,20 @@ impl Targets {
             writable_bytes,
             missing_bytes,
             spare_bytes,
+            is_log_lost: false,
         }
+    }
+}
+
+/// Returns the usage while a lost log waits for room. Further writes would go to a file that can't be preallocated.
+fn with_lost_log(usage: Usage, lost: LostLog) -> Usage {
+    let missing_for_flush = lost.needed_bytes.saturating_sub(usage.free_bytes);
+    Usage {
+        level: Level::Exhausted,
+        missing_bytes: usage.missing_bytes.max(missing_for_flush),
+        spare_bytes: 0,
+        is_log_lost: true,
+        ..usage
     }
 }
 
@@ -150,23 +167,39 @@ impl Ballast {
 struct Runway {
     path: PathBuf,
     allocated_to: u64,
+    /// Greatest length that was seen. RocksDB goes on from there, even if the file is cut short.
+    written: u64,
+    /// Blocks that the file had when it was last seen.
+    blocks: u64,
 }
 
 impl Runway {
     fn follow(&mut self, path: Option<&PathBuf>) {
         if let Some(path) = path.filter(|&path| *path != self.path) {
-            *self = Self { path: path.clone(), allocated_to: 0 };
+            *self = Self { path: path.clone(), ..Self::default() };
         }
     }
 
+    /// Notices if the file was emptied or replaced, and has so lost its preallocated space.
+    fn look(&mut self) {
+        let Ok(found) = fs::metadata(&self.path) else { return };
+
+        // A file system may free a few blocks of its own at any time.
+        if found.blocks() < self.blocks / 2 {
+            self.allocated_to = 0;
+        }
+        self.blocks = found.blocks();
+        self.written = self.written.max(found.len());
+    }
+
     fn bytes(&self) -> u64 {
-        self.allocated_to.saturating_sub(length(&self.path))
+        self.allocated_to.saturating_sub(length(&self.path).max(self.written))
     }
 
     /// Preallocates `bytes` more. The file's length and content stay as they are.
     fn extend(&mut self, bytes: u64) -> io::Result<()> {
         let file = OpenOptions::new().write(true).open(&self.path)?;
-        self.allocated_to = self.allocated_to.max(file.metadata()?.len());
+        self.allocated_to = self.allocated_to.max(self.written).max(file.metadata()?.len());
 
         let end = self.allocated_to + bytes;
         while self.allocated_to < end {
@@ -174,6 +207,7 @@ impl Runway {
             allocate(&file, FallocateFlags::FALLOC_FL_KEEP_SIZE, self.allocated_to, step)?;
             self.allocated_to += step;
         }
+        self.blocks = file.metadata()?.blocks();
         Ok(())
     }
 }
@@ -210,7 +244,39 @@ impl Files {
 }
 
 /// Measures the file system of a path. Tests replace it.
-type Measure = Box<dyn Fn(&Path) -> io::Result<Volume> + Send>;
+type Measure = Arc<dyn Fn(&Path) -> io::Result<Volume> + Send + Sync>;
+
+/// The free space and the ballast, as room for the copy of a lost log.
+struct RoomWithBallast {
+    limits: Limits,
+    measure: Measure,
+}
+
+impl fmt::Debug for RoomWithBallast {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("RoomWithBallast").field(&self.limits).finish()
+    }
+}
+
+impl Room for RoomWithBallast {
+    fn free_bytes(&self, dir: &Path) -> io::Result<u64> {
+        Ok((self.measure)(dir)?.free_bytes)
+    }
+
+    fn make(&self, dir: &Path, bytes: u64) -> io::Result<bool> {
+        let Volume { free_bytes, total_bytes, .. } = (self.measure)(dir)?;
+        let missing = bytes.saturating_sub(free_bytes);
+        let kept = Targets::new(self.limits, total_bytes, 0).kept();
+
+        // Ballast that is not enough would only go to the program that fills the disk.
+        let ballast = Ballast::beside(dir);
+        let is_enough = ballast.bytes().saturating_sub(kept) >= missing;
+        if is_enough {
+            ballast.release(missing, kept)?;
+        }
+        Ok(is_enough)
+    }
+}
 
 /// State of the reserve's thread.
 struct Monitor {
@@ -250,11 +316,14 @@ impl Monitor {
         }
 
         let setup = Setup { caller_flushes: true, keeps_logs, ..setup };
+        let engine = RocksEngine::open_as(dir, setup).map_err(Error::Engine)?;
+        engine.use_reserve(Box::new(RoomWithBallast { limits, measure: Arc::clone(&measure) }));
+
         Ok(Self {
             dir: dir.to_owned(),
             limits,
             measure,
-            engine: Arc::new(RocksEngine::open_as(dir, setup).map_err(Error::Engine)?),
+            engine: Arc::new(engine),
             ballast,
             files,
             flushed_logs: Vec::new(),
@@ -310,6 +379,7 @@ impl Monitor {
         let total_bytes = (self.measure)(&self.dir)?.total_bytes;
         let log_bytes = self.files.log_bytes();
         let targets = Targets::new(self.limits, total_bytes, self.table_bytes + log_bytes);
+        self.log.look();
         let extended = self.extend_runways(targets);
         self.report(extended);
 
@@ -317,6 +387,9 @@ impl Monitor {
         let volume = (self.measure)(&self.dir)?;
         let ballast = self.ballast.bytes();
         self.usage = targets.usage(self.usage.level, volume, ballast, self.log.bytes());
+        if let Some(lost) = self.engine.lost_log() {
+            self.usage = with_lost_log(self.usage, lost);
+        }
 
         let resized = self.resize_ballast(targets, ballast);
         self.report(resized);
@@ -375,7 +448,8 @@ impl Monitor {
     }
 
     fn flush_if_due(&mut self, targets: Targets) -> io::Result<()> {
-        if self.flush.is_some() {
+        // The flush of a lost log must take all column families, and is started by the keeper of the mark.
+        if self.flush.is_some() || self.usage.is_log_lost {
             return Ok(());
         }
 
@@ -436,7 +510,7 @@ impl Reserve {
         setup: Setup,
         limits: Limits,
     ) -> Result<(Arc<RocksEngine>, Self), Error> {
-        let mut monitor = Monitor::open(dir, setup, limits, Box::new(Volume::of))?;
+        let mut monitor = Monitor::open(dir, setup, limits, Arc::new(Volume::of))?;
         let engine = Arc::clone(&monitor.engine);
 
         // The first check runs before the engine is returned, so that space is preallocated for the first write.

@@ -1,9 +1,9 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::*;
+use crate::engine::Batch;
 use crate::engine::reserve::is_no_space;
 use crate::engine::rocks::Recovery;
-use crate::engine::{Batch, Engine as _};
 
 const TOTAL_BYTES: u64 = 64 * MIB;
 
@@ -71,7 +71,7 @@ impl SmallDisk {
             })
         };
         let dir = self.root.path().join("store");
-        let mut monitor = Monitor::open(&dir, setup, Limits::default(), Box::new(measure)).unwrap();
+        let mut monitor = Monitor::open(&dir, setup, Limits::default(), Arc::new(measure)).unwrap();
         monitor.round();
         monitor
     }
@@ -196,7 +196,7 @@ fn privileged_blocks_are_used_before_the_ballast() {
     let disk = SmallDisk::new();
     let mut monitor = disk.open(32 << 20);
     let volume = Volume { free_bytes: 0, privileged_bytes: 3 * MIB, total_bytes: TOTAL_BYTES };
-    monitor.measure = Box::new(move |_| Ok(volume));
+    monitor.measure = Arc::new(move |_: &Path| Ok(volume));
     for number in 0..100 {
         assert!(write(&monitor, number));
         assert_eq!(monitor.round().level, Level::Low);
