@@ -226,3 +226,42 @@ async fn node_whose_write_meets_a_full_disk_starts_again_and_waits_for_room() {
     node.running();
     cluster.run("verify").exits(0);
 }
+
+#[tokio::test]
+async fn suspended_node_on_a_full_disk_asks_for_room() {
+    require_servers();
+    if !has_own_mounts("full_disk::suspended_node_on_a_full_disk_asks_for_room") {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let disks = Disks::mount(dir.path());
+    let disk = &disks.0[0];
+    let addr = format!("127.0.0.1:{}", free_ports());
+    let flags = format!(
+        "--node 1 --cluster {} --replicas 1 --bootstrap --listen {addr} --peers 1={addr}",
+        "c1".repeat(16)
+    );
+    let _node = start_node(&flags, disk);
+    let cluster = Rowctl::at(dir.path(), &addr);
+    cluster.retry("status");
+
+    // The node writes a lost identity again, and needs it for the start with which its suspension begins.
+    let identity = disk.join("node.json");
+    fs::remove_file(&identity).unwrap();
+    until("the identity is written again", async || identity.exists()).await;
+
+    let finds = |kind: &str| {
+        let findings = cluster.run("doctor").stdout;
+        findings.contains("store-in-doubt") && findings.contains(kind)
+    };
+    fs::remove_file(disk.join("store/CURRENT")).unwrap();
+    until("the node is suspended", async || finds("CURRENT")).await;
+
+    let is_full = async || {
+        fill(disk);
+        finds("disk-low")
+    };
+    until("doctor reports the full disk", is_full).await;
+    let refused = cluster.run("backup create --from-survivor rescue");
+    assert!(refused.stderr.contains("Make room"), "{}", refused.stderr);
+}

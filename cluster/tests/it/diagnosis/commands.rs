@@ -291,6 +291,12 @@ fn closed_store_is_copied_here_before_it_is_saved() {
 
     let kept = |facts: &mut Facts| both(facts, 3, |it| it.status.kept_stores = vec!["/k".into()]);
     check(kept, &["?store-kept 3"], "ssh h sudo tar -C /k -cf - . | tar -C node-3-k -xf -");
+
+    // Each kept store needs a backup of its own.
+    let second = |facts: &mut Facts| {
+        both(facts, 3, |it| it.status.kept_stores = vec!["/node/store.kept-2".into()]);
+    };
+    check(second, &["?store-kept 3"], " rescue-3-kept-2");
 }
 
 #[test]

@@ -138,7 +138,7 @@ pub fn set_aside(data: &Path, now_ms: u64) -> io::Result<()> {
 }
 
 /// Keeps a copy of a closed store that is about to be used again.
-pub(super) fn keep_copy(data: &Path, now_ms: u64) -> io::Result<()> {
+pub fn keep_copy(data: &Path, now_ms: u64) -> io::Result<()> {
     let dir =
         create(data, Label { since_ms: now_ms, may_have_own_sales: true, lacks_room: false })?;
     copy_store(data, &dir.join(STORE))?;

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use rowlock_node::health::integrity::kept_stores::{
-    Circumstances, KEPT_MS, Label, STORE, list, set_aside, sweep,
+    Circumstances, KEPT_MS, Label, STORE, keep_copy, list, set_aside, sweep,
 };
 use rowlock_node::health::integrity::suspension::Suspension;
 use rowlock_proto::{NodeId, ShardId};
@@ -62,4 +62,25 @@ fn p3_store_that_was_replaced_from_a_peer_with_an_accepted_loss_is_never_deleted
         ["old"]
     );
     assert_eq!(left_after(dir.path(), A_WEEK_LATER), ["old"]);
+}
+
+#[test]
+fn failed_attempt_to_keep_a_store_leaves_nothing_behind() {
+    type Keep = fn(&Path, u64) -> std::io::Result<()>;
+    let attempts: [(Keep, &str); 2] = [(keep_copy, "store.mark"), (set_aside, "node.json")];
+    for (keep, unreadable) in attempts {
+        let dir = tempfile::tempdir().unwrap();
+        let data = dir.path();
+        fs::create_dir(data.join(STORE)).unwrap();
+        fs::write(data.join("store/file"), "sales").unwrap();
+
+        // A directory can't be copied as a file.
+        fs::create_dir(data.join(unreadable)).unwrap();
+        keep(data, 0).unwrap_err();
+        fs::remove_dir(data.join(unreadable)).unwrap();
+        assert_eq!(fs::read_dir(data).unwrap().count(), 1, "only the store is left");
+
+        keep(data, 0).unwrap();
+        assert_eq!(fs::read_to_string(data.join("store.kept-1/store/file")).unwrap(), "sales");
+    }
 }
