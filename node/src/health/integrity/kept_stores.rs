@@ -27,6 +27,7 @@ pub const STORE: &str = "store";
 const MARK: &str = "store.mark";
 const IDENTITY: &str = "node.json";
 const PREFIX: &str = "store.kept-";
+const PARTIAL: &str = "store.partial";
 const LABEL: &str = "kept.json";
 pub const KEPT_MS: u64 = 7 * 24 * 3_600_000;
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -89,15 +90,38 @@ fn copy_synced(from: &Path, to: &Path) -> io::Result<()> {
     File::open(to)?.sync_all()
 }
 
-fn create(data: &Path, label: Label) -> io::Result<PathBuf> {
+/// Creates the next kept store, with what `fill` puts into it. It gets its name only once it is complete, since a
+/// partial one would be kept for good.
+fn create(
+    data: &Path,
+    label: Label,
+    fill: impl FnOnce(&Path) -> io::Result<()>,
+) -> io::Result<PathBuf> {
     let number = list(data)?.last().map_or(1, |(newest, _)| newest + 1);
     let dir = data.join(format!("{PREFIX}{number}"));
+    let partial = data.join(PARTIAL);
 
-    fs::create_dir(&dir)?;
-    unless_missing(copy_synced(&data.join(IDENTITY), &dir.join(IDENTITY)))?;
-    label.save(&dir)?;
+    let build = || -> io::Result<()> {
+        fs::create_dir(&partial)?;
+        unless_missing(copy_synced(&data.join(IDENTITY), &partial.join(IDENTITY)))?;
+        label.save(&partial)?;
+        fill(&partial)?;
+        File::open(&partial)?.sync_all()?;
+        fs::rename(&partial, &dir)
+    };
+    delete_partial(data)?;
+    if let Err(error) = build() {
+        delete_partial(data).ok();
+        return Err(error);
+    }
+
     File::open(data)?.sync_all()?;
     Ok(dir)
+}
+
+/// Deletes a kept store that was not completed. It has only copies.
+pub(crate) fn delete_partial(data: &Path) -> io::Result<()> {
+    unless_missing(fs::remove_dir_all(data.join(PARTIAL))).map(drop)
 }
 
 /// Returns true if a store of the present one's size fits beside it.
@@ -124,6 +148,7 @@ pub fn set_aside(data: &Path, now_ms: u64) -> io::Result<()> {
     let dir = create(
         data,
         Label { since_ms: now_ms, may_have_own_sales: has_forked || has_differed, lacks_room },
+        |_| Ok(()),
     )?;
     tracing::warn!(to = %dir.display(), "no shard needs this store any more: setting it aside, and starting with an empty one");
 
@@ -139,14 +164,16 @@ pub fn set_aside(data: &Path, now_ms: u64) -> io::Result<()> {
 
 /// Keeps a copy of a closed store that is about to be used again.
 pub fn keep_copy(data: &Path, now_ms: u64) -> io::Result<()> {
-    let dir =
-        create(data, Label { since_ms: now_ms, may_have_own_sales: true, lacks_room: false })?;
-    copy_store(data, &dir.join(STORE))?;
+    let copy_into = |dir: &Path| -> io::Result<()> {
+        copy_store(data, &dir.join(STORE))?;
+        for name in [MARK, suspension::FILE] {
+            unless_missing(copy_synced(&data.join(name), &dir.join(name)))?;
+        }
+        Ok(())
+    };
 
-    for name in [MARK, suspension::FILE] {
-        unless_missing(copy_synced(&data.join(name), &dir.join(name)))?;
-    }
-    File::open(dir)?.sync_all()
+    let label = Label { since_ms: now_ms, may_have_own_sales: true, lacks_room: false };
+    create(data, label, copy_into).map(drop)
 }
 
 /// Copies the closed store of a data directory to a new directory on the same disk.

@@ -21,7 +21,11 @@ impl Checks<'_> {
             None => (finding, quoted(dir)),
         };
 
-        let save = format!("backup create --from-survivor --node-data {source} rescue-{node}");
+        // A node can have several kept stores, and each needs a backup of its own.
+        let kept = name.strip_prefix("store.").map(|kept| format!("-{kept}")).unwrap_or_default();
+        let backup = quoted(&format!("rescue-{node}{kept}"));
+
+        let save = format!("backup create --from-survivor --node-data {source} {backup}");
         finding.step(action, &self.rowctl(&save))
     }
 
