@@ -347,6 +347,7 @@ async fn running(
     }
     let asked = addrs.into_iter().map(|addr| async move { (admin::survey(&addr).await, addr) });
     let mut found: Vec<Survivor> = Vec::new();
+    let mut has_full_disk = false;
     for (answer, addr) in join_all(asked).await {
         let is_known = |survey: &v1::SurveyReply| found.iter().any(|it| it.survey == *survey);
         match answer {
@@ -357,12 +358,24 @@ async fn running(
                 "the node at {addr} runs an earlier version, which can't do this. Stop it, and run this command on \
                  its machine with --node-data and its data directory"
             ),
+            // The system's error reaches us only as text.
+            Ok(Err(status)) if status.message().contains("No space left on device") => {
+                has_full_disk = true;
+                reporter.note(&format!(
+                    "skipping a node: {addr}: its disk has no room for a copy of its store, which may have later sales. \
+                     Make room there, and run this command again"
+                ));
+            }
             Ok(Err(status)) => {
                 reporter.note(&format!("skipping a node: {addr}: {}", admin::status_error(status)))
             }
             Err(error) => reporter.note(&format!("skipping a node: {error:#}")),
         }
     }
+    ensure!(
+        !found.is_empty() || !is_required || !has_full_disk,
+        "a node's disk is too full to read its store. Make room outside its data directory, and run this command again"
+    );
     ensure!(
         !found.is_empty() || !is_required,
         "no node answers with a readable store. If a stopped one has kept its disk, run this command on its machine \

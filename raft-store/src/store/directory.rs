@@ -45,6 +45,12 @@ impl Store {
         Ok(Self { reserve, ..Self::open_on(engine, config.identity, config.tuning)? })
     }
 
+    /// Makes this store, which is in memory, report the space on the disk of the closed store that it stands in for.
+    pub fn with_disk_of(self, closed: &Config) -> Result<Self, Error> {
+        let reserve = closed.tuning.reserve.map(|limits| Reserve::of_closed(&closed.dir, limits));
+        Ok(Self { reserve: reserve.transpose()?, ..self })
+    }
+
     /// Checks that a closed store may be opened, and changes no file. Returns its incarnation, or `None` if it is new.
     pub fn check(config: &Config) -> Result<Option<Incarnation>, Error> {
         let Config { dir, identity, tuning } = config;

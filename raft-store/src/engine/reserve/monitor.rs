@@ -504,6 +504,35 @@ fn sync_and_evict(log: &Path) -> io::Result<()> {
 }
 
 impl Reserve {
+    /// Only measures the disk of the closed store in `dir`, and changes no file.
+    pub(crate) fn of_closed(dir: &Path, limits: Limits) -> Result<Self, Error> {
+        let ballast = Ballast::beside(dir);
+        // The store's own directory may be missing.
+        let data = dir.parent().unwrap_or(dir).to_owned();
+        let measure = move |before: Usage| {
+            let Ok(volume) = Volume::of(&data) else { return before };
+            let targets = Targets::new(limits, volume.total_bytes, 0);
+
+            // A closed store does not replenish its reserve, so what that lacks is no shortage.
+            let usage = targets.usage(before.level, volume, targets.ballast, targets.runway);
+            Usage { reserve_bytes: ballast.bytes(), ..usage }
+        };
+
+        let mut last = measure(Usage::default());
+        let usage = Arc::new(Mutex::new(last));
+        let (stop, stopped) = mpsc::channel();
+        let published = Arc::clone(&usage);
+        let run = move || {
+            while stopped.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                last = measure(last);
+                *published.lock().unwrap_or_else(PoisonError::into_inner) = last;
+            }
+        };
+
+        let thread = std::thread::Builder::new().name("reserve".to_owned()).spawn(run);
+        Ok(Self { usage, stop: Some(stop), thread: Some(thread.map_err(Error::Thread)?) })
+    }
+
     /// Opens the engine in `dir`, with a reserve.
     pub(crate) fn open(
         dir: &Path,
