@@ -71,8 +71,10 @@ pub fn run(args: &Args) -> anyhow::Result<()> {
     if let Ok(version) = IdentityFile(args.data.clone()).load() {
         version.check(ClusterVersion::NEWEST)?;
     }
-    let (node, layout) = meta::stored_layout(&args.data)
-        .context("not a node's data directory: it has no readable node.json")?;
+    let (node, layout) = meta::stored_layout(&args.data).context(
+        "not a node's data directory: it has no readable node.json. If that file is lost, see \
+         \"A lost identity file\" in docs/operate/disasters.md",
+    )?;
     let copy = StoreCopy { dir: args.copy.clone(), node, layout };
     let mut out = BufWriter::new(std::io::stdout().lock());
     match args.shard {

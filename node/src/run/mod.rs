@@ -166,6 +166,7 @@ impl Node {
         let directory_lock = store::lock_directory(&config.data)?;
         survivor::delete_checkpoint(&config.data);
         repair::delete_discarded(&config.data).context("delete a discarded store")?;
+        kept_stores::delete_partial(&config.data).context("delete a partial copy of the store")?;
 
         let metrics_port = TcpListener::bind(config.metrics_listen)
             .with_context(|| format!("listen on {}", config.metrics_listen))?;
@@ -367,11 +368,12 @@ impl Core {
         let fault = || store.faults().borrow().clone();
         opener.open_all().await.map_err(|error| fault().map_or(error, anyhow::Error::new))?;
 
-        let file = Box::new(meta::IdentityFile(config.data.clone()));
+        let identity =
+            meta::RememberedIdentity::read(&config.data).context("read the file `node.json`")?;
         let versions = Versions::open(
             ClusterVersion::NEWEST,
             config.initial_version,
-            file,
+            Box::new(identity.clone()),
             &groups.versions(),
         );
         let versions = Arc::new(versions.context("read the cluster version")?);
@@ -424,6 +426,7 @@ impl Core {
         let integrity = Integrity::open(parts, suspension);
         let mut loops = Loops { tasks: JoinSet::new(), panics, shutdown: shutdown.clone() };
         loops.supervise("integrity", Arc::clone(&integrity), |integrity, _| integrity.run());
+        loops.supervise("identity", identity, meta::RememberedIdentity::restore_periodically);
 
         if config.bootstrap {
             opener.bootstrap(&map, &versions, Some(&peers), &mut loops.tasks).await?;

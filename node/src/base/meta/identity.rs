@@ -6,20 +6,26 @@
 //!
 //! The file's `format` is the cluster version that the node requires (`version.rs`). Every release reads it before it
 //! opens the store, and refuses a number that it does not support.
+//!
+//! The file is rarely written, so a clean-up by age could take it from all nodes. A running node writes it again.
 
 use std::fs::{self, File};
 use std::io::{ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use rowlock_proto::NodeId;
 use rowlock_proto::version::{ClusterVersion, TooNew};
 use serde::{Deserialize, Serialize};
+use tokio_util::sync::CancellationToken;
 
 use super::map::Layout;
 use crate::base::config::Config;
 use crate::base::version::VersionStore;
 
 pub const FILE: &str = "node.json";
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Settings that may never change for a data directory. Addresses may: nodes move.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -76,6 +82,77 @@ impl VersionStore for IdentityFile {
     }
 }
 
+/// The identity file of a running node, which remembers its content. Clones share that.
+#[derive(Clone, Debug)]
+pub struct RememberedIdentity {
+    data: PathBuf,
+    /// Locked while the file is written, so that a lower version can't replace a higher one.
+    identity: Arc<Mutex<Identity>>,
+}
+
+impl RememberedIdentity {
+    pub fn read(data: &Path) -> std::io::Result<Self> {
+        let identity = IdentityFile(data.to_owned()).read()?;
+        Ok(Self { data: data.to_owned(), identity: Arc::new(Mutex::new(identity)) })
+    }
+
+    fn write(&self, identity: &Identity) -> std::io::Result<()> {
+        write_synced(&self.data, &self.data.join(FILE), &serde_json::to_vec_pretty(identity)?)
+    }
+
+    /// Writes the file again if it was deleted or emptied.
+    pub fn restore(&self) -> std::io::Result<()> {
+        let is_lost = match fs::metadata(self.data.join(FILE)) {
+            Err(error) if error.kind() == ErrorKind::NotFound => true,
+            found => found?.len() == 0,
+        };
+        // A directory without data needs no identity, and may be the mount point of a volume that is gone.
+        if !is_lost || !has_data(&self.data)? {
+            return Ok(());
+        }
+
+        self.write(&self.identity.lock().unwrap_or_else(PoisonError::into_inner))?;
+        tracing::warn!("the file {FILE} was deleted or emptied, and is written anew");
+        Ok(())
+    }
+
+    pub(crate) async fn restore_periodically(self, shutdown: CancellationToken) {
+        let mut has_warned = false;
+        loop {
+            // The last check follows the order to stop, since the next start needs the file.
+            let pause = tokio::time::sleep(CHECK_INTERVAL);
+            let is_last = shutdown.run_until_cancelled(pause).await.is_none();
+
+            // Not on the thread that serves requests: the disk may hang.
+            let remembered = self.clone();
+            if let Ok(Err(error)) = tokio::task::spawn_blocking(move || remembered.restore()).await
+                && !std::mem::replace(&mut has_warned, true)
+            {
+                tracing::error!(%error, "can't restore the file {FILE}, without which this node does not start");
+            }
+            if is_last {
+                return;
+            }
+        }
+    }
+}
+
+impl VersionStore for RememberedIdentity {
+    fn load(&self) -> std::io::Result<ClusterVersion> {
+        let identity = self.identity.lock().unwrap_or_else(PoisonError::into_inner);
+        Ok(ClusterVersion::of(identity.format))
+    }
+
+    fn save(&self, version: ClusterVersion) -> std::io::Result<()> {
+        let mut identity = self.identity.lock().unwrap_or_else(PoisonError::into_inner);
+        let raised = Identity { format: version.number(), ..identity.clone() };
+
+        self.write(&raised)?;
+        *identity = raised;
+        Ok(())
+    }
+}
+
 /// Reason why a node may not use a data directory.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -89,7 +166,8 @@ pub enum Error {
     #[error("{path} is not a valid node identity file")]
     Unreadable { path: PathBuf, source: serde_json::Error },
     #[error(
-        "{path} has data but no identity file: restore its node.json, or use an empty directory"
+        "{path} has data but no identity file: restore its node.json, or use an empty directory. To write the file \
+         again, see \"A lost identity file\" in docs/operate/disasters.md"
     )]
     Orphaned { path: PathBuf },
     #[error("can't access {path}")]
@@ -141,7 +219,7 @@ pub fn claim(config: &Config, changed: bool) -> Result<(), Error> {
         }
         Err(error) if error.kind() == ErrorKind::NotFound => {
             // Data without an identity file could belong to any node.
-            if fs::read_dir(dir).map_err(io_error)?.any(|entry| entry.is_ok_and(is_data)) {
+            if has_data(dir).map_err(io_error)? {
                 return Err(Error::Orphaned { path: dir.clone() });
             }
 
@@ -151,6 +229,10 @@ pub fn claim(config: &Config, changed: bool) -> Result<(), Error> {
         }
         Err(error) => Err(io_error(error)),
     }
+}
+
+fn has_data(dir: &Path) -> std::io::Result<bool> {
+    Ok(fs::read_dir(dir)?.any(|entry| entry.is_ok_and(is_data)))
 }
 
 /// Returns true for any folder, except those of a new ext4 disk and those that the install script has moved aside.

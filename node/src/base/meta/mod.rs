@@ -27,7 +27,9 @@ use tokio::sync::watch;
 
 pub(crate) use checked_file::{read_checked, write_checked};
 pub use identity::claim;
-pub(crate) use identity::{IdentityFile, stored_layout, stored_shards, write_synced};
+pub(crate) use identity::{
+    IdentityFile, RememberedIdentity, stored_layout, stored_shards, write_synced,
+};
 pub use map::{Layout, Map};
 pub(crate) use map::{Replica, Shard};
 pub(crate) use marker::Marker;

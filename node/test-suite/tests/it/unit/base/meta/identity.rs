@@ -4,7 +4,9 @@ use std::fs;
 use std::path::Path;
 
 use rowlock_node::base::config::{ClusterId, Config, Peers};
-use rowlock_node::base::meta::identity::{Error, FILE, IdentityFile, claim, read};
+use rowlock_node::base::meta::identity::{
+    Error, FILE, IdentityFile, RememberedIdentity, claim, read,
+};
 use rowlock_node::base::version::VersionStore;
 use rowlock_proto::NodeId;
 use rowlock_proto::version::ClusterVersion;
@@ -74,4 +76,42 @@ fn data_without_an_identity_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     fs::create_dir(dir.path().join("db")).unwrap();
     assert!(matches!(claim(&config(dir.path()), false), Err(Error::Orphaned { .. })));
+}
+
+#[test]
+fn running_node_writes_a_lost_identity_again_with_its_latest_version() {
+    let dir = tempfile::tempdir().unwrap();
+    let (config, path) = (config(dir.path()), dir.path().join(FILE));
+    claim(&config, false).unwrap();
+    fs::create_dir(dir.path().join("store")).unwrap();
+    let remembered = RememberedIdentity::read(dir.path()).unwrap();
+
+    fs::remove_file(&path).unwrap();
+    remembered.save(ClusterVersion::V2).unwrap();
+
+    let ways: [fn(&Path) -> std::io::Result<()>; 2] =
+        [|path| fs::remove_file(path), |path| fs::write(path, "")];
+    for clean_up in ways {
+        clean_up(&path).unwrap();
+        remembered.restore().unwrap();
+
+        claim(&config, false).unwrap();
+        assert_eq!(read(dir.path()).unwrap().format, 2);
+    }
+}
+
+#[test]
+fn identity_is_written_neither_over_another_nor_into_an_empty_directory() {
+    let dir = tempfile::tempdir().unwrap();
+    claim(&config(dir.path()), false).unwrap();
+    let remembered = RememberedIdentity::read(dir.path()).unwrap();
+
+    fs::remove_file(dir.path().join(FILE)).unwrap();
+    remembered.restore().unwrap();
+    assert_eq!(read(dir.path()), None);
+
+    claim(&Config { node: NodeId(2), ..config(dir.path()) }, false).unwrap();
+    fs::create_dir(dir.path().join("store")).unwrap();
+    remembered.restore().unwrap();
+    assert_eq!(read(dir.path()).unwrap().node, 2);
 }
