@@ -76,13 +76,6 @@ fn room_for_flush(db: &DB) -> u64 {
     2 * bytes + FLUSH_MARGIN_BYTES
 }
 
-/// Moves all writes into tables, so that no existing write-ahead log is needed any more.
-fn flush_all(db: &DB) -> Result<(), rocksdb::Error> {
-    // RocksDB begins a new log only if it has something to flush.
-    db.delete_cf(handle(db, Space::Log), keys::log(keys::STORE, 0))?;
-    Space::ALL.into_iter().try_for_each(|space| db.flush_cf(handle(db, space)))
-}
-
 /// RocksDB may be about to sync what was seen, and the mark must not get there first.
 fn make_durable(dir: &Path, files: &Files) -> std::io::Result<()> {
     File::open(dir.join(manifest_name(files.manifest.number)))?.sync_data()?;
@@ -225,12 +218,26 @@ impl Keeper {
             return Ok(false);
         }
 
-        let Err(error) = flush_all(db) else { return Ok(true) };
+        let Err(error) = self.flush_all(db) else { return Ok(true) };
         if self.put_back_logs(db) {
             return Err(error.into());
         }
         tracing::error!(%error, "could not save the lost write-ahead log");
         Err(doubt.clone().into())
+    }
+
+    /// Moves all writes into tables, so that no existing write-ahead log is needed any more.
+    fn flush_all(&self, db: &DB) -> Result<(), rocksdb::Error> {
+        // RocksDB begins a new log only if it has something to flush.
+        db.delete_cf(handle(db, Space::Log), keys::log(keys::STORE, 0))?;
+        db.flush_wal(false)?;
+
+        for space in Space::ALL {
+            // A crash during the flush must find copies of the length that the manifest records.
+            self.extend_copies(db.path());
+            db.flush_cf(handle(db, space))?;
+        }
+        Ok(())
     }
 
     /// Returns true if the directory has all of every log.
