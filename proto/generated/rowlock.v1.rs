@@ -6934,6 +6934,12 @@ pub struct Fork {
     /// An operator has allowed the node's repair: see Repair.DiscardFork.
     #[prost(bool, tag = "3")]
     pub is_discarded: bool,
+    /// The node that has the other history, or 0 if that is not known.
+    #[prost(uint64, tag = "4")]
+    pub other_node: u64,
+    /// That node has also seen a later state of this store, so this side has lost writes that it acknowledged.
+    #[prost(bool, tag = "5")]
+    pub is_old_copy: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct EarlierApiServer {
@@ -9027,6 +9033,10 @@ pub struct Hello {
     /// The sender is sealed, so the receiver must not sell, even if it has lost its own seal.
     #[prost(bool, tag = "14")]
     pub sealed: bool,
+    /// The marks at which the sender's latest starts began, oldest first. Sent with `histories`, so that the receiver can
+    /// tell if the other side of a fork is an old copy.
+    #[prost(message, repeated, tag = "15")]
+    pub starts: ::prost::alloc::vec::Vec<StoreMark>,
 }
 /// A point in the life of a store.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -9655,6 +9665,9 @@ pub struct StoreHealth {
     /// The latest loss that an operator accepted, on this node or on a peer that it has met since. See StoreMark.
     #[prost(uint64, tag = "6")]
     pub accepted_loss_ms: u64,
+    /// Shards that are placed on the node, but of which it has no log entry, for example because its disk was wiped.
+    #[prost(uint32, repeated, tag = "7")]
+    pub empty_shards: ::prost::alloc::vec::Vec<u32>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ShardMembers {
@@ -10375,8 +10388,12 @@ pub struct RestoreReply {
     #[prost(uint64, tag = "1")]
     pub revision: u64,
 }
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct SurveyRequest {}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SurveyRequest {
+    /// By shard: the index of the entry whose checksum is wanted.
+    #[prost(uint64, repeated, tag = "1")]
+    pub entry_indexes: ::prost::alloc::vec::Vec<u64>,
+}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SurveyReply {
     #[prost(uint64, tag = "1")]
@@ -10398,9 +10415,12 @@ pub struct SurveyReply {
     /// The store has a history that other nodes contradict.
     #[prost(bool, tag = "7")]
     pub is_forked: bool,
+    /// Incarnations of all nodes' stores that were discarded for a repair, as far as this node knows.
+    #[prost(fixed64, repeated, tag = "8")]
+    pub discarded_stores: ::prost::alloc::vec::Vec<u64>,
 }
 /// Logs are compared by term, leader and index of their last entries, in this order.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SurvivingReplica {
     #[prost(uint32, tag = "1")]
     pub shard: u32,
@@ -10414,6 +10434,13 @@ pub struct SurvivingReplica {
     /// Why the replica can't be read. The fields above are then 0.
     #[prost(string, tag = "5")]
     pub error: ::prost::alloc::string::String,
+    /// The first entries of recent leaders, and the last entry that is known to be committed, in the order of the log.
+    #[prost(message, repeated, tag = "6")]
+    pub committed: ::prost::alloc::vec::Vec<CommittedEntry>,
+    /// First four bytes of the SHA-256 of the entry that was asked for. Absent if that is purged, or not known to be
+    /// committed.
+    #[prost(fixed32, optional, tag = "7")]
+    pub entry_checksum: ::core::option::Option<u32>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SaveSurvivorRequest {
