@@ -16,6 +16,9 @@ from compat.values import JsonObject
 DIGITS = str.maketrans("0123456789abcdefghjkmnpqrstvwxyz", "0123456789abcdefghijklmnopqrstuv")
 ENTRIES_MAX = 1000
 SLOTS = 4096
+# Commands that contain another, by their cluster version. They have no line in the table of commands, and a log lists
+# them under the inner command's name, so only their details show them.
+WRAPPERS = {"WithSharedSeats": 4}
 
 
 def bits(text: str) -> int:
@@ -70,14 +73,19 @@ def call(playground: Playground, slot: int, body: JsonObject) -> JsonObject:
     return wait_for("a leader", leader_accepts)
 
 
+def booking_slot(booking: JsonObject) -> int:
+    """A booking's id begins with the twelve bits of its slot."""
+    return bits(booking["bookingId"]) >> 116
+
+
 def money(playground: Playground, booking: JsonObject, kind: JsonObject) -> None:
-    # A booking's id begins with the twelve bits of its slot.
-    execute(playground, bits(booking["bookingId"]) >> 116, {"money": {"booking": wire_id(booking["bookingId"])} | kind})
+    execute(playground, booking_slot(booking), {"money": {"booking": wire_id(booking["bookingId"])} | kind})
 
 
 def added_in(version: int) -> set[str]:
     table = (REPOSITORY / "proto/types/src/command.rs").read_text(encoding="utf-8")
-    return set(re.findall(rf'"([a-z-]+)"[^"]*? since V{version},', table))
+    wrappers = {name for name, since in WRAPPERS.items() if since == version}
+    return wrappers | set(re.findall(rf'"([a-z-]+)"[^"]*? since V{version},', table))
 
 
 def logged(playground: Playground, shards: int) -> set[str]:
@@ -85,7 +93,8 @@ def logged(playground: Playground, shards: int) -> set[str]:
     for shard in range(shards):
         first, has_more = 1, True
         while has_more:
-            entries = playground.rowctl("log", "show", shard, "--from", first, "--count", ENTRIES_MAX)
-            names.update(command["name"] for entry in entries for command in entry["commands"])
+            entries = playground.rowctl("log", "show", shard, "--from", first, "--count", ENTRIES_MAX, "--details")
+            for command in (command for entry in entries for command in entry["commands"]):
+                names |= {command["name"], *(name for name in WRAPPERS if name in command["details"])}
             first, has_more = first + ENTRIES_MAX, len(entries) == ENTRIES_MAX
     return names

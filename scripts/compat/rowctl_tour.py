@@ -13,7 +13,7 @@ from compat.compare import shape
 from compat.playground import Playground
 from compat.programs import Programs
 from compat.story.venues import seat_list
-from compat.timing import wait_for
+from compat.timing import rfc3339, wait_for
 from compat.values import Json
 
 # It has every key of the format. `cluster init` only writes files.
@@ -68,6 +68,8 @@ config-dir = "/opt/tickets/config"
 data-dir = "/opt/tickets/data"
 unit-dir = "/opt/tickets/units"
 """
+# The keys that 0.3.0 adds.
+SSH_FILE = CLUSTER_FILE.replace('zone = "two"', 'zone = "two"\nssh = "admin@127.0.0.2"') + 'ssh-user = "deploy"\n'
 WITHOUT_A_CLUSTER = """
 cert create-ca --certs certs
 cert issue node 1 --host 127.0.0.1 --certs certs
@@ -86,6 +88,11 @@ context unset
 context delete other
 status --unknown-flag
 backup verify missing
+cert issue operator saver --scope backup --certs certs
+cert renew operator saver --certs certs
+cert revoke operator saver --replaced --certs certs
+cluster init ssh.toml --dir remote --no-context --new-cluster
+cert revoke --machine b --certs remote/certs
 """
 ON_THE_CLUSTER = """
 token --role admin --subject operator
@@ -124,6 +131,16 @@ shard transfer-leader 0 --to 1
 cluster rebalance --dry-run
 node drain 3 --leaders-only
 node drain 3 --leaders-only --undo
+event import later.csv --venue {venue} --sale-start now --publish
+venue change-plan {venue} wider.csv --dry-run
+venue change-plan {venue} wider.csv --yes
+log show 0 --node 1 --truncated
+lost-sale search --since {now}
+node accept-loss 1 --yes
+cluster forget-api-servers
+cluster apply --dry-run
+keys rotate --yes
+backup wait
 """
 
 
@@ -132,7 +149,7 @@ class Tour:
         self.programs = programs
         self.folder = folder
         self.facts: set[str] = set()
-        self.ids: dict[str, str] = {}
+        self.ids: dict[str, str] = {"now": rfc3339(time.time())}
 
     def run(self, line: str, on_cluster: bool = True, with_exit_code: bool = True) -> Json:
         words = line.format_map(self.ids).split() + (["--data", "data"] if on_cluster else [])
@@ -157,10 +174,13 @@ class Tour:
 def facts(programs: Programs, folder: Path) -> set[str]:
     inputs = {
         "cluster.toml": CLUSTER_FILE,
+        "ssh.toml": SSH_FILE,
         "hall.csv": seat_list(2, 4),
         "larger.csv": seat_list(3, 4),
+        "wider.csv": seat_list(2, 5),
         "smaller.csv": seat_list(1, 4),
         "dates.csv": f"date,time,name,price\n{time.gmtime().tm_year + 2}-10-01,19:30,Opera,20\n",
+        "later.csv": f"date,time,name,price\n{time.gmtime().tm_year + 2}-10-02,19:30,Ballet,20\n",
         "orders.csv": "Order,Section,Row,Seat,Price,Barcode,Name\nA-1,Stalls,2,1,20,0012345678901,Ann Ek\n",
     }
     folder.mkdir(parents=True)

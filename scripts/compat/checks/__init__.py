@@ -9,6 +9,7 @@ A check is a list of steps. A step is a function that yields its findings, and i
     writes.py             steps that continue to work with the stored state
     format_2.py           the same for what format 2 stores
     format_3.py           the same for format 3
+    format_4.py           the same for format 4
     purchases/            the operations on a purchase, for those that format 3 stores
     routes/               a new write for every changing route
     repairs.py            behaviour that one release broke and a later one gave back

@@ -33,7 +33,8 @@ class Recorded:
 
     def season(self) -> Purchase:
         """`season_with_renewals`: an account's two seats on three dates. Seat 1/3 is refunded on the second."""
-        (ticket,) = [answer["body"] for answer in self.record["answers"] if answer["path"].endswith("/season")]
+        answers = [answer for answer in self.record["answers"] if answer["who"] == "subscriber"]
+        (ticket,) = [answer["body"] for answer in answers if answer["path"].endswith("/season")]
         purchase = self.purchase(self.booking(ticket["bookingId"]), customer="subscriber")
 
         purchase.cards = [card["code"] for card in ticket["cards"]]

@@ -7,7 +7,18 @@ request. Confirm a new step with the release's own programs (`check RELEASE --on
 
 from collections.abc import Callable, Iterator
 
-from compat.checks.routes import accounts, events, organisations, providers, queues, sales, seasons, shops, terms
+from compat.checks.routes import (
+    accounts,
+    events,
+    organisations,
+    providers,
+    queues,
+    sales,
+    seasons,
+    shops,
+    subscriptions,
+    terms,
+)
 from compat.checks.routes.coverage import uncovered
 from compat.checks.routes.writer import Writer
 from compat.checks.session import Session
@@ -22,6 +33,7 @@ STEPS: list[Callable[[Writer], None]] = [
     *queues.STEPS,
     *shops.STEPS,
     *seasons.STEPS,
+    *subscriptions.STEPS,
     *providers.STEPS,
 ]
 

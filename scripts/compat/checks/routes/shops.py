@@ -2,6 +2,7 @@
 
 from compat.api import at
 from compat.checks.routes.writer import Writer
+from compat.shop_provider import ShopPayment
 
 
 def own_shop(api: Writer) -> None:
@@ -24,4 +25,18 @@ def own_shop(api: Writer) -> None:
     api.write("POST", attempts + "/2/confirm", "shop", intent).then(at(held), {"status": "CONFIRMED"})
 
 
-STEPS = [own_shop]
+def checkout(api: Writer) -> None:
+    """Uses the API key of `own_shop`."""
+    if not api.release_has("POST", "/bookings/{bookingId}/checkout"):
+        return
+    order = {"customer": "4711", "bestAvailable": {"quantity": 1}}
+    held = api.post(f"/events/{api.event('Variety')}/holds", "shop", order)
+
+    payment = ShopPayment(api, "shop", at(held))
+    request = payment.request("pay", amountMinor=held["totalMinor"])
+    begun = api.write("POST", at(held, "/checkout"), "shop", request)
+    last_step = payment.finish(request, begun.gives({"call": {"name": "create"}}))
+    begun.expect("the last step", last_step, {"outcome": "sold", "booking": {"status": "CONFIRMED"}})
+
+
+STEPS = [own_shop, checkout]

@@ -39,6 +39,10 @@ class Writer(Story):
             with reporting(name, step.__name__, self.session.report) as self.where:
                 step(self)
 
+    def release_has(self, method: str, route: str) -> bool:
+        """No program that was written against a release sends requests to a later route."""
+        return method.lower() in self.session.record["openapi"]["paths"].get(route, {})
+
     def write(
         self, method: str, path: str, who: str | None = "owner", body: Json = None, headers: JsonObject | None = None
     ) -> "Write":
