@@ -17,12 +17,15 @@ use super::script::world_after;
 const FILE: &str = "tests/goldens/v1-logs.txt";
 
 /// Scripts and golden states whose logs are recorded. Together they cover every area of the core.
+///
+/// A restore is not a log entry. The log of a script that has one is replayed as if there had been no restore.
 const SCRIPTS: &[&str] = &[
     "access.txt",
     "buyers_limits.txt",
     "cancel_refunds.txt",
     "capture.txt",
     "channels.txt",
+    "chargeback_shifts.txt",
     "check_out.txt",
     "check_out_passes.txt",
     "desk_end.txt",
@@ -31,6 +34,7 @@ const SCRIPTS: &[&str] = &[
     "exchange_paid.txt",
     "expired_days.txt",
     "expiry.txt",
+    "failed_late_refund.txt",
     "grace_period.txt",
     "grace_period_repeats.txt",
     "grace_period_states.txt",
@@ -40,13 +44,25 @@ const SCRIPTS: &[&str] = &[
     "moves.txt",
     "organisations.txt",
     "promotion_refund.txt",
+    "purchase_changes.txt",
     "queue.txt",
+    "reduced_moves.txt",
     "refund.txt",
+    "refund_reports.txt",
+    "refund_reports_and_chargebacks.txt",
+    "renewals.txt",
     "reschedule.txt",
+    "season_cards.txt",
+    "transfer_restored.txt",
     "unresolved_payments.txt",
     "v3-combined.txt",
     "v3-plan-changes.txt",
     "v3-seasons.txt",
+    "v4-chargeback-shifts.txt",
+    "v4-purchases.txt",
+    "v4-refund-reports.txt",
+    "v4-removed-and-restored.txt",
+    "v4-renewals.txt",
     "waitlist.txt",
 ];
 

@@ -29,8 +29,8 @@ use rowlock_types::{
 
 use self::directory::{accounts, consumers, organisations, sms, user_lists, webhooks};
 use self::events::{
-    blocked, doors, grace_period, lifecycle, plan_changes, requests, retention, sale_ends,
-    time_zones, venue_corrections,
+    blocked, doors, grace_period, lifecycle, plan_changes, removed_and_restored, requests,
+    retention, sale_ends, time_zones, venue_corrections,
 };
 use self::file::{LINES, hex, unhex};
 use self::payments::{
@@ -296,7 +296,7 @@ macro_rules! golden {
     };
 }
 
-const GOLDENS: [Golden; 37] = [
+const GOLDENS: [Golden; 38] = [
     Golden { file: "v1.txt", commands, changes, world, kinds: &[0, 1, 2, 3, 4, 5, 6, 7] },
     Golden {
         file: "v1-places.txt",
@@ -333,6 +333,11 @@ const GOLDENS: [Golden; 37] = [
         "v4-purchases.txt",
         purchases,
         &[0, 1, 4, 5, 6, 9, 11, 13, 15, 29, 35, 36, 53, 80, 105, 106]
+    ),
+    golden!(
+        "v4-removed-and-restored.txt",
+        removed_and_restored,
+        &[0, 1, 4, 5, 6, 8, 9, 15, 35, 36, 80, 113]
     ),
     golden!("v3-plan-changes.txt", plan_changes, &[0, 1, 4, 5, 6, 8, 28, 35]),
     golden!("v1-returns.txt", returns, &[0, 1, 4, 5, 6, 9, 11, 15]),

@@ -6,7 +6,7 @@ pub(super) mod grace_period;
 pub(super) mod lifecycle;
 mod numbering;
 pub(super) mod plan_changes;
-mod removed_and_restored;
+pub(super) mod removed_and_restored;
 pub(super) mod requests;
 pub(super) mod retention;
 pub(super) mod sale_ends;

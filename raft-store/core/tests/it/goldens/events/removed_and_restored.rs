@@ -2,13 +2,21 @@
 
 use rowlock_proto::ids::EventId;
 use rowlock_proto::seat_map::REMOVED_REASON;
-use rowlock_types::{CommandKind, MapChange};
+use rowlock_types::{Change, Command, CommandKind, MapChange};
 
 use crate::fixture::World;
-use crate::goldens::{Golden, check_read, check_written, numbered_changes, numbered_commands};
+use crate::goldens::{numbered_changes, numbered_commands};
 use crate::restored_codes::{sold, transfer};
 
-fn world() -> World {
+pub(crate) fn commands() -> Vec<Command> {
+    numbered_commands([CommandKind::RaiseVersion { version: 4 }])
+}
+
+pub(crate) fn changes() -> Vec<Change> {
+    numbered_changes([])
+}
+
+pub(crate) fn world() -> World {
     let event = EventId(0x600d);
     let (mut world, booking) = sold(4);
 
@@ -20,17 +28,4 @@ fn world() -> World {
     world.restore();
     transfer(&mut world, booking, 0, 1, 2);
     world
-}
-
-#[test]
-fn removed_seats_and_version_floor_match_their_golden_bytes() {
-    let golden = Golden {
-        file: "v4-removed-and-restored.txt",
-        commands: || numbered_commands([CommandKind::RaiseVersion { version: 4 }]),
-        changes: || numbered_changes([]),
-        world,
-        kinds: &[0, 1, 4, 5, 6, 8, 9, 15, 35, 36, 80, 113],
-    };
-    check_written(&golden);
-    check_read(&golden);
 }
