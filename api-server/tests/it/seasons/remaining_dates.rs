@@ -226,10 +226,110 @@ async fn p4_goodwill_is_paid_once_although_a_date_begins_before_the_repeat() {
     // After a day, only the bookings remember the key.
     server.cluster.advance(2 * DAY_MS);
     server.venue().await;
-    http!(server, "organiser" POST "/bookings/{ticket}/refund" key "second" with goodwill => 422 "idempotency-key-reused");
+    http!(server, "organiser" POST "/bookings/{ticket}/refund" key "second" with goodwill => 200);
 
     http!(server, "alice" GET "/bookings/{ticket}/season" => .totalMinor == 4_000);
     assert_eq!(server.ledger_lines("refund"), 6);
+}
+
+/// Lets the journal forget all requests. Returns another server, which has not seen their bodies.
+async fn days_later(server: &Server, days: u64) -> Server {
+    server.cluster.advance(days * DAY_MS);
+    // A shard's clock advances with its commands.
+    server.venue().await;
+    server.sibling()
+}
+
+#[tokio::test]
+async fn p4_refund_of_remaining_dates_is_recognised_as_long_as_its_bookings_exist() {
+    for days in [2, 100] {
+        for choice in ["seat", "all", "amount"] {
+            let server = &Server::new();
+            let season = Season::open(server).await;
+            let seats = server.seats(&season.events[0]).await;
+            let ticket = season.buy("alice", &[0, 1]).await;
+            let mut refund = json!({"dates": "remaining", "reason": "ill"});
+            match choice {
+                "seat" => refund["seatIds"] = json!([seats[1]]),
+                "amount" => refund["amount"] = json!(30),
+                _ => {}
+            }
+            let path = format!("/bookings/{ticket}/refund");
+            http!(server, "organiser" POST path key "once" with refund.clone() => 200);
+
+            let later = &days_later(server, days).await;
+
+            // The second repeat finds the first one in the journal.
+            for _ in 0..2 {
+                http!(later, "organiser" POST path key "once" with refund.clone() => 200, .refunds len 1);
+            }
+            assert_eq!(server.ledger_lines("refund"), 3, "{choice}, {days} days");
+        }
+    }
+}
+
+#[tokio::test]
+async fn p4_old_key_of_a_refund_of_remaining_dates_is_refused_for_other_seats_or_money() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let seats = server.seats(&season.events[0]).await;
+    let ticket = season.buy("alice", &[0, 1]).await;
+    let path = format!("/bookings/{ticket}/refund");
+    let of_seats = json!({"dates": "remaining", "reason": "ill", "seatIds": [seats[1]]});
+    let of_amount = json!({"dates": "remaining", "reason": "ill", "amount": 30});
+    http!(server, "organiser" POST path key "seats" with of_seats.clone() => 200);
+    http!(server, "organiser" POST path key "amount" with of_amount.clone() => 200);
+
+    let later = &days_later(server, 2).await;
+
+    for other in [json!([seats[0]]), json!([seats[0], seats[1]])] {
+        let mut refund = of_seats.clone();
+        refund["seatIds"] = other;
+        http!(later, "organiser" POST path key "seats" with refund => 422 "idempotency-key-reused");
+    }
+    for other in [20, 40] {
+        let mut refund = of_amount.clone();
+        refund["amount"] = json!(other);
+        http!(later, "organiser" POST path key "amount" with refund => 422 "idempotency-key-reused");
+    }
+    http!(later, "organiser" POST path key "seats" with of_amount => 422 "idempotency-key-reused");
+    assert_eq!(server.ledger_lines("refund"), 6);
+}
+
+#[tokio::test]
+async fn p4_cash_refund_is_recognised_after_a_later_chargeback() {
+    for dates in [None, Some("remaining")] {
+        let server = &Server::new();
+        let season = Season::open(server).await;
+        let seats = server.seats(&season.events[0]).await;
+        let ticket = season.buy("alice", &[0, 1]).await;
+        let path = format!("/bookings/{ticket}/refund");
+        let refund =
+            json!({"dates": dates, "reason": "ill", "seatIds": [seats[1]], "tender": "cash"});
+        http!(server, "organiser" POST path key "once" with refund.clone() => 200);
+        http!(server, "organiser" POST "/bookings/{ticket}/chargebacks"
+            {"reference": "dp_1", "amount": 10, "reason": "disputed", "voidTickets": false} => success);
+
+        let later = &days_later(server, 2).await;
+
+        http!(later, "organiser" POST path key "once" with refund => 200, .refunds len 1);
+    }
+}
+
+#[tokio::test]
+async fn p4_reseating_is_recognised_after_all_dates_have_passed() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let seats = server.seats(&season.events[0]).await;
+    let ticket = season.buy("alice", &[0]).await;
+    let path = format!("/bookings/{ticket}/exchange");
+    let exchange = json!({"dates": "remaining", "seatIds": [seats[1]]});
+    http!(server, "organiser" POST path key "once" with exchange.clone() => 200);
+
+    let later = &days_later(server, 100).await;
+
+    http!(later, "organiser" POST path key "once" with exchange.clone() => 200, .seats[*].seatNumber == ["2"]);
+    http!(later, "organiser" POST path key "another" with exchange => 409 "booking-state-conflict");
 }
 
 #[tokio::test]
