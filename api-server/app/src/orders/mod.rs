@@ -11,6 +11,7 @@ pub mod details;
 pub mod fraud;
 pub mod holds;
 pub mod imports;
+mod late_repeats;
 pub mod moves;
 pub mod new_codes;
 pub mod one_date;

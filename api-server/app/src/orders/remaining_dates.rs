@@ -19,6 +19,7 @@ use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 use tokio::time::Instant;
 
+use super::late_repeats;
 use super::pending_changes::current_purchase;
 use crate::access::order::OrderAccess;
 use crate::access::{Permission, find, load, purchases};
@@ -45,13 +46,8 @@ pub async fn refund(
                       itself, and for a season ticket then set the places of its subscription";
         return Err(Problem::field("places", detail));
     }
-    let Remaining { purchase, dates, given, .. } =
+    let Remaining { purchase, dates, given, same_seats } =
         Box::pin(read(call, access, Permission::Manage, &order.seats)).await?;
-    if order.paid.is_some() {
-        for date in &dates {
-            refunds::require_undisputed(&purchase, date.order.id)?;
-        }
-    }
     let coins = match order.paid {
         Some((Tender::Cash, _)) => cash_steps(app, &purchase).await?,
         Some(_) | None => BTreeMap::new(),
@@ -60,7 +56,25 @@ pub async fn refund(
     let seller = Principal::seller(caller.user);
     let search = purchase.find_earlier_refunds(&order.reason, seller);
     let earlier = purchase::apply(app, search, request.key()).await;
+
+    // The journal has forgotten the request, but a booking knows its key. The emails and the subscription were dealt with
+    // then. Such a repeat records no steps, so its own repeats find none.
+    let refusal = earlier.failure.as_ref().and_then(|(_, error)| error.code());
+    if refusal == Some(ErrorCode::IdempotencyKeyReused)
+        || (app.is_replay() && earlier.outcomes.is_empty())
+    {
+        let seats = (&same_seats, given.as_slice());
+        Box::pin(late_repeats::require_same_refund(call, &purchase, &dates, seats, &order)).await?;
+        return Ok(app.inventory.booking(purchase.named().id).await?);
+    }
     earlier.check()?;
+
+    if order.paid.is_some() {
+        for date in &dates {
+            refunds::require_undisputed(&purchase, date.order.id)?;
+        }
+    }
+
     let amounts: BTreeMap<_, _> = refunded_dates(&earlier.outcomes)
         .into_iter()
         .map(|date| (date.booking.id, date.by_provider + date.at_desk))
@@ -124,7 +138,16 @@ pub async fn reseat(
     }
     let change = match Purchase::reseat_remaining(&reseatings, Principal::seller(caller.user)) {
         Ok(change) => change,
-        Err(refusal) => return Err(Box::pin(problem_of(app, purchase.named(), refusal)).await),
+        Err(refusal) => {
+            // The dates that an earlier attempt has changed may all have passed.
+            let seats = &order.take.seats;
+            if refusal == DateRefusal::NoTickets
+                && Box::pin(late_repeats::was_reseated(call, &purchase, &same_seats, seats)).await?
+            {
+                return Ok(app.inventory.booking(purchase.named().id).await?);
+            }
+            return Err(Box::pin(problem_of(app, purchase.named(), refusal)).await);
+        }
     };
 
     let mut applied = purchase::apply(app, change, request.key()).await;

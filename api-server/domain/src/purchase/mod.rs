@@ -29,7 +29,7 @@ pub use self::buyer::{Actor, BuyerChange, BuyerRequest};
 pub use self::change::{Command, DateCommand, PurchaseChange, Step, is_part_key, part_key};
 pub use self::codes::{Code, CodeRenewal};
 pub use self::pending::Decision;
-pub use self::remaining::{DateRefusal, Dates, RemainingDate, Reseating};
+pub use self::remaining::{DateRefusal, Dates, RemainingDate, Reseating, impossible_refund};
 pub use self::walk::{Progress, Walk, Wanted};
 use crate::moves::{Link, moved_from, moved_to};
 use crate::owner::StoredOrder;

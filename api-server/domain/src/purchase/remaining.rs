@@ -59,6 +59,13 @@ impl RemainingDate {
         })
     }
 
+    /// True if `request` would refund a ticket other than those of `refunded_seats`, which the buyer may have got back.
+    pub fn has_more_to_refund(&self, request: &BookingRefund, refunded_seats: &[u32]) -> bool {
+        self.chosen_tickets()
+            .filter(|ticket| request.include_used || !ticket.is_used())
+            .any(|ticket| seat_of(&ticket).is_none_or(|seat| !refunded_seats.contains(&seat)))
+    }
+
     fn check_undisputed(&self) -> Result<(), DateRefusal> {
         match standing_chargebacks(&self.order).next() {
             Some(_) => Err(DateRefusal::Disputed(self.order.event)),
@@ -102,10 +109,7 @@ impl Purchase {
     /// Finds the refunds that an earlier attempt of a request has made, without making any. The cluster answers a repeated
     /// step with its first refund, whatever it asks for now, and refuses these amounts otherwise.
     pub fn find_earlier_refunds(&self, reason: &str, by: Principal) -> PurchaseChange {
-        let mut impossible = BookingRefund::default();
-        impossible.amount = AMOUNT_MAX;
-        reason.clone_into(&mut impossible.reason);
-
+        let impossible = impossible_refund(reason);
         let steps = self
             .bookings()
             .filter(|order| movements::refunds(order).any(|refund| refund.reason == reason))
@@ -166,6 +170,14 @@ impl Purchase {
         }
         Ok(PurchaseChange::in_parts(steps))
     }
+}
+
+/// Returns a refund of more than any booking has. It only tells whether its key was used.
+pub fn impossible_refund(reason: &str) -> BookingRefund {
+    let mut impossible = BookingRefund::default();
+    impossible.amount = AMOUNT_MAX;
+    reason.clone_into(&mut impossible.reason);
+    impossible
 }
 
 const fn refund_step(booking: BookingId, by: Principal, refund: BookingRefund) -> Step {

@@ -16,6 +16,7 @@ use crate::money::payment::refunds::{
     cut_desk_refunds, pay_out, pay_out_unlinked, require_undisputed,
 };
 use crate::money::receipts;
+use crate::orders::late_repeats::has_refund_under;
 use crate::orders::pending_changes::current_order;
 use crate::purchase::apply_to_date;
 
@@ -44,7 +45,13 @@ pub async fn refund(
         receipts::store_due(app, found.value.id).await?;
     }
     if order.paid.is_some() && is_linked && !app.was_applied(request.key()) {
-        require_undisputed(&purchases::read(app, booking.id).await?, booking.id)?;
+        // A chargeback that came after the refund must not refuse its repeat.
+        let undisputed = require_undisputed(&purchases::read(app, booking.id).await?, booking.id);
+        if undisputed.is_err()
+            && !Box::pin(has_refund_under(call, booking.id, request.key())).await?
+        {
+            undisputed?;
+        }
     }
 
     let command = if has_options {
