@@ -128,7 +128,7 @@ fn suspend(mut on_disk: store::Config, mut suspension: Suspension) -> anyhow::Re
     on_disk.tuning.marking = Marking::Accepted;
     suspension.is_unusable = Store::check(&on_disk).is_err();
 
-    let identity = Identity { replicas: BTreeMap::new(), ..on_disk.identity.clone() };
+    let identity = Identity { replicas: BTreeMap::new(), ..on_disk.identity };
     let store = Store::open_on(Arc::new(MemEngine::new()), identity, Tuning::default())?;
     // A repair, an accepted loss and a backup all need room.
     let store = store.with_disk_of(&on_disk)?;

@@ -299,7 +299,7 @@ fn closed_store_is_copied_here_before_it_is_saved() {
     let second = |facts: &mut Facts| {
         both(facts, 3, |it| it.status.kept_stores = vec!["/node/store.kept-2".into()]);
     };
-    check(second, &["?store-kept 3"], " rescue-3-kept-2");
+    check(second, &["?store-kept 3"], " rescue-3-kept-2 ");
 }
 
 /// Suspends a node whose history differs from that of node 1.
