@@ -112,7 +112,10 @@ impl RememberedIdentity {
         }
 
         self.write(&self.identity.lock().unwrap_or_else(PoisonError::into_inner))?;
-        tracing::warn!("the file {FILE} was deleted or emptied, and is written anew");
+        tracing::warn!(
+            file = FILE,
+            "the identity file was deleted or emptied, and is written anew"
+        );
         Ok(())
     }
 
@@ -128,7 +131,7 @@ impl RememberedIdentity {
             if let Ok(Err(error)) = tokio::task::spawn_blocking(move || remembered.restore()).await
                 && !std::mem::replace(&mut has_warned, true)
             {
-                tracing::error!(%error, "can't restore the file {FILE}, without which this node does not start");
+                tracing::error!(%error, file = FILE, "can't restore the identity file, without which this node does not start");
             }
             if is_last {
                 return;
