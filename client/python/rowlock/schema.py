@@ -156,7 +156,7 @@ class Buyer(TypedDict):
     recallTickets: NotRequired[bool | None]
     """
     Only in `PUT /bookings/{bookingId}/buyer`, for managers: unused tickets that were sent on return to the buyer, and
-    all get new codes. Their holders are told.
+    all get new codes. Their holders are told. If the tickets go to an account, send its address or none.
     """
 
 

@@ -299,7 +299,7 @@ export interface components {
             phone?: string | null;
             /**
              * @description Only in `PUT /bookings/{bookingId}/buyer`, for managers: unused tickets that were sent on return to the buyer, and
-             *     all get new codes. Their holders are told.
+             *     all get new codes. Their holders are told. If the tickets go to an account, send its address or none.
              */
             recallTickets?: boolean | null;
         };
