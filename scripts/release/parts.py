@@ -130,7 +130,7 @@ def ticket(job: Job) -> list[Command]:
 
 
 def cargo_install(job: Job) -> list[Command]:
-    source = ["--git", job.site.checkout.as_uri(), "--rev", job.site.git("rev-parse", "HEAD")]
+    source = ["--git", job.site.checkout.as_uri(), "--rev", job.site.commit]
     folders = ["--root", job.scratch, "--target-dir", job.scratch / "build"]
     crates = ["rowlock-cluster", "rowlock-node", "rowlock-api-server"]
 
