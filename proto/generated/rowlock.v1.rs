@@ -4730,6 +4730,9 @@ pub struct GetTerms {
     pub after_code: u32,
     #[prost(uint32, tag = "3")]
     pub limit: u32,
+    /// Leaves out the access codes and the seats that are kept for each channel.
+    #[prost(bool, tag = "4")]
+    pub summary: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct EventTerms {

@@ -25,7 +25,7 @@ impl DaysByType {
         if !has_ticket_types(booking) {
             return Ok(Self::default());
         }
-        Ok(Self::from_terms(&inventory.terms(booking.event, 0, 0).await?.value, booking))
+        Ok(Self::from_terms(&inventory.terms_summary(booking.event).await?.value, booking))
     }
 
     /// Like [`Self::read`], for terms that were read already.

@@ -306,7 +306,7 @@ impl Client {
         after_code: u32,
         limit: u32,
     ) -> Result<Answered<EventTerms>, Error> {
-        let query = v1::GetTerms { event: event.into_wire(), after_code, limit };
+        let query = v1::GetTerms { event: event.into_wire(), after_code, limit, summary: false };
         self.read(event.slot(), Query::GetTerms(query), case!(Found::EventTerms)).await
     }
 
@@ -373,7 +373,37 @@ impl Client {
         after_code: u32,
         limit: u32,
     ) -> Result<Answered<(EventTerms, PriceRules)>, Error> {
-        let query = v1::GetTerms { event: event.into_wire(), after_code, limit };
+        let query = v1::GetTerms { event: event.into_wire(), after_code, limit, summary: false };
+        self.read_terms(event, query).await
+    }
+
+    /// Like [`Client::terms`], without the access codes and without the seats that are allocated to each channel. Use
+    /// it for prices, fees and ticket types: the seats of a large season make the full terms slow to read.
+    pub async fn terms_summary(&self, event: EventId) -> Result<Answered<EventTerms>, Error> {
+        let found = self.terms_summary_with_price_rules(event).await?;
+        Ok(found.map(|(terms, _)| terms))
+    }
+
+    /// Like [`Client::terms_summary`], with the options of the taxes and fees.
+    pub async fn terms_summary_with_price_rules(
+        &self,
+        event: EventId,
+    ) -> Result<Answered<(EventTerms, PriceRules)>, Error> {
+        let query =
+            v1::GetTerms { event: event.into_wire(), after_code: 0, limit: 0, summary: true };
+        let mut found = self.read_terms(event, query).await?;
+
+        // A node of an earlier release sends the seats all the same.
+        let (terms, _) = &mut found.value;
+        terms.channels.iter_mut().for_each(|(.., seats)| seats.clear());
+        Ok(found)
+    }
+
+    async fn read_terms(
+        &self,
+        event: EventId,
+        query: v1::GetTerms,
+    ) -> Result<Answered<(EventTerms, PriceRules)>, Error> {
         self.read(event.slot(), Query::GetTerms(query), |found| match found {
             Found::EventTerms(mut terms) => {
                 let rules = decode(terms.price_rules.take())?;

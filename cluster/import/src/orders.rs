@@ -104,7 +104,7 @@ pub async fn import(args: ImportArgs, context: &Context) -> anyhow::Result<Repor
     let client = context.connect().await?;
     let event = client.event(event).await.with_context(|| format!("read event {event}"))?.value;
     let map = client.seat_map_of(&event).await.context("read the seat map")?;
-    let terms = client.terms(event.id, 0, 0).await.context("read the event's days")?.value;
+    let terms = client.terms_summary(event.id).await.context("read the event's days")?.value;
     let days = Vec::from_iter(terms.capacities.iter().filter_map(|(capacity, _)| capacity.day));
 
     let mapping = columns.unwrap_or_default();

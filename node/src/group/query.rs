@@ -128,6 +128,8 @@ queries! {
         state(|it| it.channel_seats(event, &channel).zip(it.event(event)).ok_or(EventNotFound)) => Seats(seats);
     GetBlocked => Blocked(event: EventId), Scan(Some(*event)),
         state(|it| it.blocked(event).cloned().ok_or(EventNotFound)) => Blocked(blocked);
+    GetTerms if wire.summary => TermsSummary(event: EventId), Event(*event),
+        state(|it| it.terms_summary(event).ok_or(EventNotFound)) => EventTerms;
     GetTerms => Terms(event: EventId, after_code: u32, limit: u32), Event(*event),
         state(|it| it.terms_of(event, after_code, limit as usize).ok_or(EventNotFound)) => EventTerms;
     GetBuyerRules => BuyerRules(event: EventId), Event(*event),

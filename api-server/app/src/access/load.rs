@@ -57,7 +57,7 @@ async fn read(
     let mut context =
         Context::new(&event, cancellation.is_some(), payment_mode(app), visits, time::now(at));
     if !types.is_empty() {
-        let terms = Box::pin(app.inventory.terms(sold.event, 0, 0)).await?.value;
+        let terms = Box::pin(app.inventory.terms_summary(sold.event)).await?.value;
         types.into_iter().for_each(|name| context.add_days(&terms, name));
     }
     Ok((context, Some(Box::new(event))))

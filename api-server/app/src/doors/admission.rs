@@ -329,7 +329,7 @@ async fn exit_ms(
     let own_later = admission.filter(|it| it.door == door && it.at_ms > seen_ms);
     let Some(admitted_ms) = own_later.map(|it| it.at_ms) else { return Ok(seen_ms) };
 
-    let capacities = app.inventory.terms(booking.event, 0, 0).await?.value.capacities;
+    let capacities = app.inventory.terms_summary(booking.event).await?.value.capacities;
     let has_days = capacities.iter().any(|(it, _)| it.day.is_some());
     Ok(if has_days { seen_ms } else { admitted_ms })
 }

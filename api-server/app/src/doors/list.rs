@@ -112,7 +112,7 @@ impl DoorList {
             refused_cards,
             season_leads: Box::pin(cards::season_leads(app, &orders)).await,
             layout: find::layout_of(app, event).await?,
-            terms: app.inventory.terms(event, 0, 0).await?.value,
+            terms: app.inventory.terms_summary(event).await?.value,
             accepts_test_tickets: app.provider.is_test(),
             bookings,
             refunded,

@@ -90,7 +90,7 @@ async fn has_legacy_sale(app: &App, event: &Event) -> Result<bool, Error> {
 }
 
 async fn are_legacy_names_free(app: &App, event: EventId) -> Result<bool, Error> {
-    let channels = app.inventory.terms(event, 0, 0).await?.value.channels;
+    let channels = app.inventory.terms_summary(event).await?.value.channels;
     let codes = find::access_codes(app, event).await?;
     Ok(channels.iter().all(|(channel, ..)| channel.name != LEGACY_CHANNEL)
         && codes.iter().all(|known| known.code != LEGACY_CODE))
@@ -108,8 +108,8 @@ fn channel_until(name: &str, closes_ms: u64) -> Channel {
 
 /// Returns the code to try for a buyer who comes after the start. The cluster checks whether its channel is still open.
 pub(crate) async fn code(app: &App, id: EventId) -> Result<Option<String>, Error> {
-    // Every late hold asks this, so it does not page through the codes.
-    let terms = app.inventory.terms(id, 0, 1).await?.value;
+    // Every late hold asks this, so it reads neither the kept seats nor all codes.
+    let terms = app.inventory.terms_summary(id).await?.value;
     if terms.channels.is_empty() {
         return Ok(None);
     }
@@ -119,14 +119,18 @@ pub(crate) async fn code(app: &App, id: EventId) -> Result<Option<String>, Error
         return Ok(has_channel(&names.channel).then_some(names.code));
     }
 
-    let may_have_code = terms.more_codes
-        || terms
+    if !has_channel(LEGACY_CHANNEL) {
+        return Ok(None);
+    }
+
+    let first_page = app.inventory.terms(id, 0, 1).await?.value;
+    let may_have_code = first_page.more_codes
+        || first_page
             .codes
             .iter()
             .any(|known| known.code == LEGACY_CODE && known.channel == LEGACY_CHANNEL);
-    let is_legacy = has_channel(LEGACY_CHANNEL)
-        && may_have_code
-        && may_have_legacy_sale(app, &app.inventory.event(id).await?.value).await?;
+    let is_legacy =
+        may_have_code && may_have_legacy_sale(app, &app.inventory.event(id).await?.value).await?;
     Ok(is_legacy.then(|| LEGACY_CODE.to_owned()))
 }
 

@@ -37,12 +37,12 @@ pub struct PriceList {
     added_taxes: Vec<String>,
 }
 
-/// Reads an event's terms without their access codes.
+/// Reads an event's terms without their access codes and kept seats.
 pub async fn read_terms(
     reads: &Reads<'_>,
     id: EventId,
 ) -> Result<Answered<(EventTerms, PriceRules)>, Error> {
-    reads.read(|client| async move { client.terms_with_price_rules(id, 0, 0).await }).await
+    reads.read(|client| async move { client.terms_summary_with_price_rules(id).await }).await
 }
 
 fn narrow(categories: &[u32]) -> Vec<u8> {

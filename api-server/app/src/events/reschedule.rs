@@ -29,7 +29,7 @@ pub(super) async fn update_event(
     // The end of the sale moves with the date.
     let ends_ms = date_ms.saturating_sub(event.spec.date_ms - season_sale_end_ms(event));
     Box::pin(require_sale_until_deadline(&call.app, event.id, ends_ms)).await?;
-    let terms = || call.app.inventory.terms(event.id, 0, 0);
+    let terms = || call.app.inventory.terms_summary(event.id);
     let before = terms().await?.value;
     Box::pin(run_times::move_date(call, event, date_ms, Box::pin(apply(call, event, patch))))
         .await?;
@@ -73,7 +73,7 @@ async fn day_moves(
 ) -> Result<Option<(u64, Vec<DayMove>)>, Problem> {
     let (inventory, spec) = (&app.inventory, &event.spec);
     let Some(to_ms) = patch.date_ms.filter(|&ms| ms != spec.date_ms) else { return Ok(None) };
-    let capacities = inventory.terms(event.id, 0, 0).await?.value.capacities;
+    let capacities = inventory.terms_summary(event.id).await?.value.capacities;
     let days: Vec<Day> = capacities.iter().filter_map(|(it, _)| it.day).collect();
     let shard = inventory.shard_of(event.id.slot());
     if days.is_empty() || inventory.cluster_version(shard).await? < ClusterVersion::V2 {

@@ -58,7 +58,7 @@ impl Bill {
     /// Reads the event's terms, if the booking has fees or added taxes. Without them the bill still adds up.
     pub async fn read(app: &App, event: &Event, booking: &Booking, layout: &Layout) -> Self {
         if needs_terms(booking)
-            && let Ok(found) = app.inventory.terms_with_price_rules(event.id, 0, 0).await
+            && let Ok(found) = app.inventory.terms_summary_with_price_rules(event.id).await
         {
             let (terms, rules) = found.value;
             return Self::new(booking, layout, PriceList::of(event, &terms, &rules), &terms.fees);
@@ -121,7 +121,7 @@ fn lines_after_full_prices(
 /// Returns the event's current fees. If they can't be read, the list is empty, and the bill shows one combined fee
 /// line.
 async fn current_fees(inventory: &Client, event: EventId) -> Vec<Fee> {
-    inventory.terms(event, 0, 0).await.map(|found| found.value.fees).unwrap_or_default()
+    inventory.terms_summary(event).await.map(|found| found.value.fees).unwrap_or_default()
 }
 
 /// Returns the event's fees, which give the fee lines of a bill their names. Skips the read if the booking has no

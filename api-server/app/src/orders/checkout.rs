@@ -53,7 +53,7 @@ impl Checkout {
         event: Event,
     ) -> Result<Self, Problem> {
         let found =
-            app.inventory.not_before(read_at).terms_with_price_rules(event.id, 0, 0).await?;
+            app.inventory.not_before(read_at).terms_summary_with_price_rules(event.id).await?;
         let (mut terms, rules) = found.value;
         let days = DaysByType::from_terms(&terms, hold).of(places(hold));
         remove_expired_types(&mut terms, time::now(found.at).ms());

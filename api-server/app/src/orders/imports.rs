@@ -90,7 +90,7 @@ async fn read(
     mapping: Mapping,
 ) -> Result<(Import, [u8; 32]), Problem> {
     let (layout, event) = (app.layout_of(event).await?, event.clone());
-    let terms = app.inventory.terms(event.id, 0, 0).await?.value;
+    let terms = app.inventory.terms_summary(event.id).await?.value;
     let days = Vec::from_iter(terms.capacities.iter().filter_map(|(capacity, _)| capacity.day));
 
     let work = move || {

@@ -325,7 +325,7 @@ async fn accepted_types(
     if version >= ClusterVersion::V4 {
         return Ok(None);
     }
-    let on_sale = app.inventory.terms(event, 0, 0).await?.value.ticket_types;
+    let on_sale = app.inventory.terms_summary(event).await?.value.ticket_types;
     Ok(Some(on_sale.into_iter().map(|(ticket_type, _)| ticket_type.name).collect()))
 }
 

@@ -59,7 +59,7 @@ pub(crate) async fn unsold(app: &App, season: &Season) -> Result<BTreeSet<String
     }
 
     for date in Vec::from_iter(season.remaining()) {
-        let offered = app.inventory.terms(date.id, 0, 0).await?.value.ticket_types;
+        let offered = app.inventory.terms_summary(date.id).await?.value.ticket_types;
         for concession in &season.concessions {
             if offered.iter().all(|(it, _)| it.name != concession.name) {
                 unsold.insert(concession.name.clone());
@@ -81,7 +81,7 @@ pub(crate) fn check_sold(
 
 /// Returns the name of a date's first ticket type, by which requests ask for the full price. It is empty if there is none.
 pub(crate) async fn full_price_type(app: &App, date: EventId) -> Result<String, Error> {
-    let offered = app.inventory.terms(date, 0, 0).await?.value.ticket_types;
+    let offered = app.inventory.terms_summary(date).await?.value.ticket_types;
     Ok(offered.first().map(|(it, _)| it.name.clone()).unwrap_or_default())
 }
 
@@ -288,7 +288,7 @@ pub async fn choices(
     let renewal = Box::pin(RenewalTerms::read(app, season, lead)).await?;
     let season = &renewal.map_or_else(|| season.clone(), |terms| terms.priced_season());
 
-    let (mut terms, rules) = app.replicas.terms_with_price_rules(first.id, 0, 0).await?.value;
+    let (mut terms, rules) = app.replicas.terms_summary_with_price_rules(first.id).await?.value;
     let full = terms.ticket_types.first().map(|(it, _)| it.name.clone());
     terms
         .ticket_types

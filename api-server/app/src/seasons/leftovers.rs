@@ -43,6 +43,6 @@ pub(super) async fn channel_of(
     date: EventId,
     name: &str,
 ) -> Result<Option<Channel>, Problem> {
-    let channels = app.inventory.terms(date, 0, 0).await?.value.channels;
+    let channels = app.inventory.terms_summary(date).await?.value.channels;
     Ok(channels.into_iter().map(|(channel, ..)| channel).find(|it| it.name == name))
 }

@@ -214,7 +214,7 @@ impl RenewalTerms {
         };
 
         for date in Vec::from_iter(self.season.remaining()) {
-            let offered = app.inventory.terms(date.id, 0, 0).await?.value.ticket_types;
+            let offered = app.inventory.terms_summary(date.id).await?.value.ticket_types;
             for (ticket_type, _) in offered {
                 let name = ticket_type.name.as_str();
                 let (has, wheelchairs) = self.count_type(name);

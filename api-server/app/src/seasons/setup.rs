@@ -128,7 +128,7 @@ async fn stored_concessions(
             let detail = "concessions need cluster version 4: an operator has to run `rowctl upgrade finalize`";
             return Err(Problem::new(ErrorCode::UpgradeNotFinalized, detail));
         }
-        let types = app.inventory.terms(date.id, 0, 0).await?.value.ticket_types;
+        let types = app.inventory.terms_summary(date.id).await?.value.ticket_types;
         for name in given.keys() {
             let fault = match types.iter().position(|(it, _)| it.name == *name) {
                 None => "is no ticket type",

@@ -341,7 +341,7 @@ async fn prices_of_date(
     date: &Event,
     concession: &str,
 ) -> Result<PriceList, Error> {
-    let (terms, rules) = app.replicas.terms_with_price_rules(date.id, 0, 0).await?.value;
+    let (terms, rules) = app.replicas.terms_summary_with_price_rules(date.id).await?.value;
     Ok(share_prices(season, date, concession, (terms, &rules)))
 }
 

@@ -366,7 +366,7 @@ struct TicketTypes {
 
 impl TicketTypes {
     async fn read(app: &App, season: &Season) -> Result<Self, Error> {
-        let offered = app.inventory.terms(season.next().id, 0, 0).await?.value.ticket_types;
+        let offered = app.inventory.terms_summary(season.next().id).await?.value.ticket_types;
         Ok(Self {
             full_price: offered.first().map(|(it, _)| it.name.clone()),
             concessions: season.concessions.iter().map(|it| it.name.clone()).collect(),

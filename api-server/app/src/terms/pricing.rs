@@ -124,7 +124,7 @@ pub async fn set_fees(
     given: &[NewFee],
 ) -> Result<Answered<(Vec<Fee>, Vec<u32>)>, Problem> {
     let Call { app, caller, request } = call;
-    let terms = app.inventory.terms(managed.event.id, 0, 0).await?.value;
+    let terms = app.inventory.terms_summary(managed.event.id).await?.value;
     let fee = |field: &str, new: &NewFee| {
         let label = parse_label(&format!("{field}.name"), &new.name)?;
         // A tax that an earlier release stored may refer to the name with its line break.
@@ -198,7 +198,7 @@ pub async fn set_taxes(
     given: &[NewTax],
 ) -> Result<Answered<StoredTaxes>, Problem> {
     let Call { app, caller, request } = call;
-    let known = app.inventory.terms(managed.event.id, 0, 0).await?.value.fees;
+    let known = app.inventory.terms_summary(managed.event.id).await?.value.fees;
     let tax = |field: &str, new: &NewTax| {
         let named = |name: &str| format!("{field}.{name}");
         let name = parse_label(&named("name"), &new.name)?;

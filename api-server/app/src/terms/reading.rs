@@ -35,7 +35,7 @@ pub async fn on_sale(
     let event = reads.visible_event(caller).await?.value;
     let layout = reads.app.layout_of(&event).await?;
     let mut found =
-        reads.read(|client| async move { client.terms_with_price_rules(id, 0, 0).await }).await?;
+        reads.read(|client| async move { client.terms_summary_with_price_rules(id).await }).await?;
     remove_expired_types(&mut found.value.0, time::now(found.at).ms());
     Ok((ManagedEvent { event, layout }, found))
 }
@@ -45,5 +45,5 @@ pub(super) async fn after_change(
     app: &App,
     event: EventId,
 ) -> Result<Answered<EventTerms>, Problem> {
-    Ok(app.inventory.terms(event, 0, 0).await?)
+    Ok(app.inventory.terms_summary(event).await?)
 }

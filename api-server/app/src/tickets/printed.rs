@@ -74,7 +74,7 @@ impl Printer {
         let mut terms = None;
         let (mut days, mut ticket_types) = (DaysByType::default(), Vec::new());
         if has_ticket_types(&booking) {
-            let found = app.inventory.terms_with_price_rules(booking.event, 0, 0).await?.value;
+            let found = app.inventory.terms_summary_with_price_rules(booking.event).await?.value;
             days = DaysByType::from_terms(&found.0, &booking);
             ticket_types = found.0.ticket_types.iter().map(|(it, _)| it.clone()).collect();
             terms = Some(Box::new(found));

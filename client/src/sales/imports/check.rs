@@ -58,7 +58,7 @@ impl Client {
         let mut earlier = self.imported_orders(event, 0, u32::MAX).await?;
         // Season cards have no number.
         earlier.retain(|it| !it.number.is_empty());
-        let terms = self.terms(event, 0, 0).await?.value;
+        let terms = self.terms_summary(event).await?.value;
         if seats.event.state == EventState::Cancelled || seats.event.life.archived_ms != 0 {
             let detail = "the event is cancelled or archived, and takes no orders";
             return Err(refused(ErrorCode::EventStateConflict, detail));

@@ -68,6 +68,10 @@ functions! { Client:
     async terms_with_price_rules(
         it: &Client, event: EventId, after_code: u32, limit: u32,
     ) -> Answer<(terms::EventTerms, terms::PriceRules)>;
+    async terms_summary(it: &Client, event: EventId) -> Answer<terms::EventTerms>;
+    async terms_summary_with_price_rules(
+        it: &Client, event: EventId,
+    ) -> Answer<(terms::EventTerms, terms::PriceRules)>;
 }
 
 public_fields! {

@@ -67,7 +67,7 @@ impl Move<'_> {
             return Ok(MovedDiscount::default());
         }
 
-        let old_terms = app.inventory.terms(old.event, 0, 0).await?.value;
+        let old_terms = app.inventory.terms_summary(old.event).await?.value;
         let Some((promotion, _)) = old_terms.promotions.iter().find(|it| it.0.code == *code) else {
             return Ok(MovedDiscount::default());
         };
@@ -118,7 +118,7 @@ impl Move<'_> {
 
     /// Returns the prices under the hold's terms. Should those differ after all, the cluster refuses the move's amounts.
     async fn prices_of_hold(&self, coming: &[(u32, u64)]) -> Result<PriceList, Problem> {
-        let found = self.app.inventory.terms_with_price_rules(self.new.event, 0, 0).await?;
+        let found = self.app.inventory.terms_summary_with_price_rules(self.new.event).await?;
         let (mut terms, rules) = found.value;
         let prices = PriceList::of(&self.new_event, &terms, &rules);
 
