@@ -5,8 +5,9 @@ use std::sync::atomic::Ordering;
 
 use serde_json::{Value, json};
 
+use super::renewals::pay;
 use crate::harness::{Reply, Server, cash};
-use crate::support::seasons::{Season, dates, in_days, subscriber};
+use crate::support::seasons::{Season, dates, in_days, renewal_tokens, subscriber};
 
 /// A page of bookings has 500.
 const OFFERED: u32 = 504;
@@ -54,6 +55,25 @@ async fn further_batches_do_not_read_the_earlier_renewals_again() {
     }
     // On a slow machine, the server may forget what it has read.
     assert!(scan_count(server) - before <= 1);
+}
+
+/// A stadium keeps a seat for each subscriber, so reading them for each would cost the square of their number.
+#[tokio::test]
+async fn emails_and_payment_of_a_renewal_do_not_read_the_kept_seats() {
+    let server = &Server::new();
+    let season = Season::kept(server).await;
+    let kept_seats_read = || server.cluster.faults.kept_seats_read.swap(0, Ordering::SeqCst);
+    kept_seats_read();
+
+    check!(season.offer(&json!([subscriber("ann", &[1])])).await => .kept == 1);
+    let token = renewal_tokens(server, "ann").await.remove(0);
+    check!(pay(server, &token, 100.0).await => 200);
+    server.send_emails().await;
+    assert_eq!(kept_seats_read(), 0);
+
+    // The organiser's view does list them.
+    http!(server, "organiser" GET ("/events/{}/terms", season.events[0]) => 200);
+    assert!(kept_seats_read() > 0);
 }
 
 #[tokio::test]

@@ -40,6 +40,8 @@ pub(crate) struct Faults {
     pub(crate) orders_read: AtomicU64,
     /// Number of reads of the first page of an event's bookings.
     pub(crate) scans_begun: AtomicU64,
+    /// Number of kept seats that the answers about events' terms have listed.
+    pub(crate) kept_seats_read: AtomicUsize,
     /// The kind of each query and command since [`Self::record_calls`], and true if it is a stale query.
     recorded: Mutex<Option<Vec<(String, bool)>>>,
     /// While set, a booking is read without its event, as by a node of an earlier release.
@@ -90,6 +92,7 @@ impl Default for Faults {
             rules_read: AtomicU64::new(0),
             orders_read: AtomicU64::new(0),
             scans_begun: AtomicU64::new(0),
+            kept_seats_read: AtomicUsize::new(0),
             recorded: Mutex::new(None),
             ignores_with_event: AtomicBool::new(false),
             panics: AtomicU64::new(0),
@@ -266,6 +269,12 @@ fn is_begin(body: &Body) -> bool {
     matches!(body, Body::Query(query) if matches!(query.kind, Some(Query::GetRequest(_))))
 }
 
+fn count_kept_seats(answer: &v1::Answer) -> usize {
+    let Some(v1::answer::Body::Result(reply)) = &answer.body else { return 0 };
+    let Some(v1::query_reply::Kind::EventTerms(terms)) = &reply.kind else { return 0 };
+    terms.channels.iter().map(|channel| channel.kept.len()).sum()
+}
+
 /// Returns an answer that clients don't retry.
 fn unavailable() -> v1::Answer {
     let mut retry = v1::Retry { retry_after_ms: u32::MAX, ..v1::Retry::default() };
@@ -387,7 +396,10 @@ impl Transport for FaultyTransport {
         let is_step = call.body.as_ref().is_some_and(is_step_of_payment);
         Box::pin(async move {
             if !is_step {
-                return self.forward(call).await;
+                let answer = self.forward(call).await?;
+                let count = count_kept_seats(&answer);
+                self.cluster.faults.kept_seats_read.fetch_add(count, Ordering::SeqCst);
+                return Ok(answer);
             }
             self.pass_gate().await;
             let answer = self.forward(call).await;
