@@ -12,6 +12,8 @@ use rowlock_cluster_admin::certs::{Authority, Issued};
 use rowlock_tls::{Files, Role, Tls};
 
 pub const DAYS: u32 = 365;
+/// No certificate outlasts its CA, and each renewal of a run must last longer than the one before.
+const CA_DAYS: u32 = 100 * DAYS;
 /// The name of the operator, and of the API servers.
 pub const NAME: &str = "fault-suite";
 /// Folder of the holders' copies, within that of the CA.
@@ -28,7 +30,7 @@ pub struct Credentials {
 
 impl Credentials {
     pub fn create(dir: &Path, cluster: &str) -> anyhow::Result<Self> {
-        Authority::create(dir, cluster, DAYS)?;
+        Authority::create(dir, cluster, CA_DAYS)?;
         let open = |role| {
             let files = issue(dir, role, NAME)?;
             anyhow::Ok(Some((files.clone(), Tls::open(files)?)))

@@ -3,6 +3,7 @@
 
 mod admin;
 mod availability;
+mod credentials;
 mod disk;
 mod nemesis;
 mod packets;
