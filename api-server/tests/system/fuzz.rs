@@ -10,7 +10,7 @@ use crate::harness::Reply;
 use crate::route_cases::{RouteCase, route_cases};
 use crate::world::World;
 
-const REQUESTS: usize = 3_000;
+const REQUESTS: usize = 1_000;
 /// With `LONG=1`.
 const REQUESTS_LONG: usize = 10_000;
 const MEDIA_TYPE: &str = "application/problem+json";

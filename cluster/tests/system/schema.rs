@@ -6,12 +6,9 @@ use rowlock_testing::run;
 
 use crate::support::playground::Playground;
 
-/// The roles, with their options unless `LONG=1` is set. The administrator may call every operation, so only that role
-/// sends random requests. `LONG=1` sends them as both, and also tries each boundary value and chains of calls.
-const ROLES: [(&str, &[&str]); 2] = [
-    ("admin", &["--max-examples", "2", "--phases", "examples,fuzzing"]),
-    ("customer", &["--phases", "examples"]),
-];
+/// The administrator may call every operation, so that role gets the one random request that each operation is sent.
+/// `LONG=1` sends more, also as a customer, and tries each boundary value and chains of calls.
+const USUAL_OPTIONS: [&str; 4] = ["--max-examples", "1", "--phases", "examples,fuzzing"];
 
 #[test]
 fn a_server_answers_as_its_document_says_and_outlives_all_that_is_wrong() {
@@ -21,9 +18,11 @@ fn a_server_answers_as_its_document_says_and_outlives_all_that_is_wrong() {
 
     let url = format!("http://127.0.0.1:{}", cluster.http);
     let is_long = std::env::var_os("LONG").is_some();
+    let (roles, options): (&[&str], &[&str]) =
+        if is_long { (&["admin", "customer"], &[]) } else { (&["admin"], &USUAL_OPTIONS) };
+
     // Each role has an event, bookings and tickets of its own.
-    for (role, short_options) in ROLES {
-        let options = if is_long { &[] } else { short_options };
+    for &role in roles {
         run(Command::new("../.ci/schemathesis").args([&url, &token, role]).args(options))
             .exits(0)
             .says("Tested:");

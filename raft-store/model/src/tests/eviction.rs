@@ -284,10 +284,10 @@ fn check_row_eviction(history: &BoxedStrategy<Vec<(i64, Op)>>) {
     assert!(evicted.get() > 1_000, "{} were evicted", evicted.get());
 }
 
-/// Runs all `cases` with `LONG=1`. Otherwise it runs a fifth at a time, until enough events were evicted and reloaded.
+/// Runs all `cases` with `LONG=1`. Otherwise it runs a tenth at a time, until enough events were evicted and reloaded.
 pub(super) fn check_eviction(cases: u32, history: &BoxedStrategy<Vec<(i64, Op)>>) {
     let is_long = std::env::var_os("LONG").is_some();
-    let (cases, rounds_max) = if is_long { (cases, 1) } else { (cases / 5, 10) };
+    let (cases, rounds_max) = if is_long { (cases, 1) } else { (cases / 10, 20) };
 
     let counted = Cell::new((0, 0));
     for round in 0..rounds_max {

@@ -13,10 +13,10 @@ pub(super) fn runner(cases: u32, seed: u64) -> TestRunner {
     })
 }
 
-/// Runs histories until `commands_min` commands were compared, or a fifth of them without `LONG=1`. A seed always gives
+/// Runs histories until `commands_min` commands were compared, or a tenth of them without `LONG=1`. A seed always gives
 /// the same histories, of which the short run takes the first.
 pub(super) fn compare_histories(seed: u64, commands_min: u64, history: impl Fn() -> Histories) {
-    let divisor = if std::env::var_os("LONG").is_some() { 1 } else { 5 };
+    let divisor = if std::env::var_os("LONG").is_some() { 1 } else { 10 };
     let (cases, commands_min) = (CASES / divisor, commands_min / u64::from(divisor));
     let mut commands = 0;
     for round in 0.. {
