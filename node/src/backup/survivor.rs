@@ -35,7 +35,7 @@ use rowlock_raft_store::engine::mark::Marking;
 use rowlock_raft_store::engine::wal;
 use rowlock_raft_store::log::history::Committed;
 use rowlock_raft_store::raft_bytes;
-use rowlock_raft_store::reserve::Level;
+use rowlock_raft_store::reserve::{Level, is_no_space};
 use rowlock_raft_store::snapshot::{BackupPoint, SnapshotReader};
 use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_raft_store::store::{self, Identity, Store, Tuning};
@@ -360,6 +360,35 @@ fn apply_log(group: &mut store::Group, end: u64) -> anyhow::Result<()> {
         }
         group.state.flush()?;
     }
+}
+
+/// Returns what the closed store in `data` knew to be committed, for each shard that can be read.
+pub(crate) fn histories_of_closed(
+    data: &Path,
+    node: NodeId,
+    layout: Layout,
+) -> anyhow::Result<BTreeMap<ShardId, Vec<Committed>>> {
+    let copy = StoreCopy { dir: data.join(CHECKPOINT), node, layout };
+    let read = || {
+        kept_stores::copy_store(data, &copy.dir).context("copy the store")?;
+        copy.prepare(data)?;
+
+        let shards = copy.open()?.identity().replicas;
+        let mut histories = BTreeMap::new();
+        for shard in shards.into_keys() {
+            match copy.group(shard) {
+                Ok((store, _open_group)) => histories.extend(store.histories()),
+                Err(error) if is_no_space(error.as_ref()) => return Err(error),
+                Err(_) => {}
+            }
+        }
+        Ok(histories)
+    };
+
+    delete_checkpoint(data);
+    let histories = read();
+    delete_checkpoint(data);
+    histories
 }
 
 /// A checkpoint of a running node's store. It is deleted when this is dropped.

@@ -113,6 +113,7 @@ impl Service {
     ) -> Result<Response<v1::OpenReplicaReply>, Status> {
         let v1::OpenReplicaRequest { from, shard, members, index } = request.into_inner();
         check_addressee(&self.here, from.as_ref())?;
+        let leader = NodeId(from.unwrap_or_default().from_node);
 
         // The caller's record may be older or newer than this node's. They will soon agree, so it can try again.
         if !self.map.borrow().wanted(ShardId(shard)).contains(&self.here.node.0) {
@@ -130,7 +131,7 @@ impl Service {
         // Opening runs in a task of its own, so that it is not cancelled half-way if the caller disconnects.
         let replicas = Arc::clone(&self.replicas);
         let opened = tokio::spawn(async move {
-            let opened = replicas.open(ShardId(shard), &members, index).await;
+            let opened = replicas.open(ShardId(shard), &members, index, leader).await;
             opened.map_err(|error| Status::unavailable(format!("{error:#}")))
         });
 

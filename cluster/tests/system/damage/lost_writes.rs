@@ -94,6 +94,36 @@ impl Theatre {
         stored_bookings(&restored.client().await, &[self.event]).await
     }
 
+    /// Leaves node 1 stopped, with the only record of the holds that this returns. Node 2 runs on another history.
+    async fn fork_without_node_1(&self) -> Vec<BookingId> {
+        let cluster = &self.cluster;
+        cluster.retry("verify");
+
+        // Node 2 never sees the start in which node 3 acknowledges the holds, so it can't tell that the copy is old.
+        cluster.kill(2);
+        cluster.kill(3);
+        self.save_copy(3);
+        self.start(3);
+        let mut first_holds = Vec::new();
+        for seat in 0..4 {
+            first_holds.push(self.hold(1, seat).await);
+        }
+
+        cluster.kill(1);
+        cluster.kill(3);
+        self.put_copy_back(3);
+        // Several elections give the majority the later term.
+        self.start(2);
+        for seat in 0..4 {
+            self.start(3);
+            self.hold(2, 50 + seat).await;
+            cluster.kill(2);
+            cluster.kill(3);
+            self.start(2);
+        }
+        first_holds
+    }
+
     /// Waits until a node that has set its store aside votes again.
     fn await_repair(&self, node: u64) {
         self.cluster.logged(node, &["setting it aside"]);
@@ -179,30 +209,7 @@ async fn p3_old_copy_of_a_directory_and_a_directory_deleted_under_its_node_are_r
 async fn p3_only_record_of_a_sale_survives_a_fork_and_every_repair() {
     let theatre = Theatre::open(3).await;
     let cluster = &theatre.cluster;
-    cluster.retry("verify");
-
-    // Node 2 never sees the start in which node 3 acknowledges the holds, so it can't tell that the copy is old.
-    cluster.kill(2);
-    cluster.kill(3);
-    theatre.save_copy(3);
-    theatre.start(3);
-    let mut first_holds = Vec::new();
-    for seat in 0..4 {
-        first_holds.push(theatre.hold(1, seat).await);
-    }
-
-    cluster.kill(1);
-    cluster.kill(3);
-    theatre.put_copy_back(3);
-    // Several elections give the majority the later term.
-    theatre.start(2);
-    for seat in 0..4 {
-        theatre.start(3);
-        theatre.hold(2, 50 + seat).await;
-        cluster.kill(2);
-        cluster.kill(3);
-        theatre.start(2);
-    }
+    let first_holds = theatre.fork_without_node_1().await;
 
     theatre.start(1);
     assert_eq!(cluster.await_diagnosis(Some("history-forked"))["nodes"], json!([1]));
@@ -228,6 +235,28 @@ async fn p3_only_record_of_a_sale_survives_a_fork_and_every_repair() {
         stored_bookings(&rescued.client().await, &[theatre.event]).await,
         first_holds.into_iter().collect()
     );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn p3_store_in_doubt_with_another_history_is_kept_and_reported_after_its_repair() {
+    let theatre = Theatre::open(3).await;
+    let cluster = &theatre.cluster;
+    let first_holds = theatre.fork_without_node_1().await;
+    theatre.start(3);
+    theatre.hold(2, 60).await;
+
+    fs::remove_file(theatre.dir(1).join("store/CURRENT")).unwrap();
+    theatre.start(1);
+    theatre.await_repair(1);
+
+    cluster.logged(1, &["a kept store has another history"]);
+    eventually(|| cluster.run("doctor").text(), |text| text.contains("store.kept-1"));
+    let kept = theatre.dir(1).join("store.kept-1");
+    cluster
+        .run(&format!("backup create --from-survivor --node-data {} rescue", kept.display()))
+        .exits(0);
+    cluster.stop();
+    assert_eq!(theatre.bookings_in("rescue").await, first_holds.into_iter().collect());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

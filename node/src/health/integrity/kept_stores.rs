@@ -7,6 +7,9 @@
 //! majority, was accepted with a loss, or was replaced from a peer that was. Any other is deleted after a week, once the
 //! new store has been compared with its peers, and sooner only if the space is needed.
 //!
+//! A store in doubt or a damaged one has taken part in no handshake, so it may have forked unnoticed. Its history is
+//! therefore read from a copy, and compared with the cluster's, before it may be deleted.
+//!
 //! A crash between two renames leaves a mark without a store. The node is then suspended, finds that no shard needs it,
 //! and sets the rest aside.
 
@@ -16,12 +19,14 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use rowlock_raft_store::reserve::{Level, Volume};
+use rowlock_proto::NodeId;
+use rowlock_raft_store::reserve::{Level, Volume, is_no_space};
 use serde::{Deserialize, Serialize};
 
 use super::suspension::{self, Suspension};
-use super::{Findings, Integrity, repair};
-use crate::base::meta;
+use super::{Findings, Integrity, Witness, repair};
+use crate::backup::survivor;
+use crate::base::meta::{self, Layout};
 
 pub const STORE: &str = "store";
 const MARK: &str = "store.mark";
@@ -41,6 +46,18 @@ pub struct Label {
     pub may_have_own_sales: bool,
     /// An operator ordered the repair, although the new store does not fit beside this one.
     pub lacks_room: bool,
+    /// Its history has been compared with the cluster's, as far as it can be read.
+    #[serde(default)]
+    pub is_compared: bool,
+}
+
+/// The result of comparing a kept store's history with the cluster's.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Comparison {
+    NoForkFound,
+    Forked,
+    /// The disk had no room for the copy.
+    Postponed,
 }
 
 impl Label {
@@ -54,7 +71,8 @@ impl Label {
 
     fn is_expired(self, now: Circumstances) -> bool {
         let is_due = now.is_disk_low || now.time_ms >= self.since_ms + KEPT_MS;
-        !self.may_have_own_sales && (self.lacks_room || (now.is_new_store_verified && is_due))
+        let is_replaceable = self.is_compared && now.is_new_store_verified;
+        !self.may_have_own_sales && (self.lacks_room || (is_replaceable && is_due))
     }
 }
 
@@ -145,11 +163,9 @@ pub fn set_aside(data: &Path, now_ms: u64) -> io::Result<()> {
         unless_missing(fs::remove_file(data.join("store.reserve")))?;
     }
 
-    let dir = create(
-        data,
-        Label { since_ms: now_ms, may_have_own_sales: has_forked || has_differed, lacks_room },
-        |_| Ok(()),
-    )?;
+    let may_have_own_sales = has_forked || has_differed;
+    let label = Label { since_ms: now_ms, may_have_own_sales, lacks_room, is_compared: false };
+    let dir = create(data, label, |_| Ok(()))?;
     tracing::warn!(to = %dir.display(), "no shard needs this store any more: setting it aside, and starting with an empty one");
 
     // The store goes first: without its mark or the record of the doubt, it would pass for sound.
@@ -172,7 +188,8 @@ pub fn keep_copy(data: &Path, now_ms: u64) -> io::Result<()> {
         Ok(())
     };
 
-    let label = Label { since_ms: now_ms, may_have_own_sales: true, lacks_room: false };
+    let label =
+        Label { since_ms: now_ms, may_have_own_sales: true, lacks_room: false, is_compared: false };
     create(data, label, copy_into).map(drop)
 }
 
@@ -195,18 +212,36 @@ pub(crate) fn copy_store(data: &Path, copy: &Path) -> io::Result<()> {
     File::open(copy)?.sync_all()
 }
 
-/// Deletes the stores that have expired, and returns those that never will.
-pub fn sweep(data: &Path, now: Option<Circumstances>) -> io::Result<Vec<PathBuf>> {
+/// Deletes the stores that have expired, and returns those that only an operator can delete.
+pub fn sweep(
+    data: &Path,
+    now: Option<Circumstances>,
+    compare: impl Fn(&Path) -> Comparison,
+) -> io::Result<Vec<PathBuf>> {
     let mut permanent = Vec::new();
     for (_, dir) in list(data)? {
-        let Some(label) = Label::load(&dir).filter(|label| !label.may_have_own_sales) else {
+        let Some(mut label) = Label::load(&dir).filter(|label| !label.may_have_own_sales) else {
             permanent.push(dir);
             continue;
         };
         let Some(now) = now else { continue };
 
+        let mut is_postponed = false;
         if now.has_peer_accepted_loss {
-            Label { may_have_own_sales: true, ..label }.save(&dir)?;
+            label.may_have_own_sales = true;
+            label.save(&dir)?;
+        } else if now.is_new_store_verified && !label.is_compared && !label.lacks_room {
+            // The copy must not use up the reserve.
+            let comparison = if now.is_disk_low { Comparison::Postponed } else { compare(&dir) };
+            is_postponed = comparison == Comparison::Postponed;
+            if !is_postponed {
+                label.is_compared = true;
+                label.may_have_own_sales = comparison == Comparison::Forked;
+                label.save(&dir)?;
+            }
+        }
+
+        if label.may_have_own_sales || is_postponed {
             permanent.push(dir);
         } else if label.is_expired(now) {
             tracing::info!(dir = %dir.display(), "deleting a store that a repair has replaced");
@@ -216,12 +251,32 @@ pub fn sweep(data: &Path, now: Option<Circumstances>) -> io::Result<Vec<PathBuf>
     Ok(permanent)
 }
 
+fn compare_history(kept: &Path, here: NodeId, layout: Layout, witness: &Witness) -> Comparison {
+    let dir = kept.display();
+    let histories = match survivor::histories_of_closed(kept, here, layout) {
+        Ok(histories) => histories,
+        Err(error) if is_no_space(error.as_ref()) => return Comparison::Postponed,
+        Err(error) => {
+            tracing::warn!(%dir, error = format!("{error:#}"), "a kept store is too damaged to be read");
+            return Comparison::NoForkFound;
+        }
+    };
+
+    let Some(shard) = witness.forked_shard(&histories) else { return Comparison::NoForkFound };
+    tracing::error!(%dir, %shard, "a kept store has another history than the cluster, and may have the only record of some sales: run `rowctl doctor`");
+    Comparison::Forked
+}
+
 impl Integrity {
     pub(super) async fn sweep_kept_stores_periodically(&self) {
         loop {
             let now = self.circumstances();
             let data = self.parts.data.clone();
-            match tokio::task::spawn_blocking(move || sweep(&data, now)).await {
+            let (here, layout) = (self.parts.here, self.parts.map.borrow().layout);
+            let witness = Arc::clone(&self.parts.witness);
+            let compare = move |kept: &Path| compare_history(kept, here, layout, &witness);
+
+            match tokio::task::spawn_blocking(move || sweep(&data, now, compare)).await {
                 Ok(Ok(permanent)) => {
                     *self.kept_stores.lock().unwrap_or_else(PoisonError::into_inner) = permanent
                 }

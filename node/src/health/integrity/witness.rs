@@ -11,7 +11,7 @@
 //! Of the two sides of a fork, an old copy stops, whatever its terms are. If neither side is known to be one, the side
 //! that Raft would overwrite stops.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -45,6 +45,10 @@ pub struct Witness {
     suspended: Option<String>,
     /// A cache of the store's rows.
     peers: Mutex<BTreeMap<NodeId, Option<v1::StoreMark>>>,
+    /// The peers whose cached mark is newer than their row, because the disk was full.
+    unsaved: Mutex<BTreeSet<NodeId>>,
+    /// What each peer had committed at its last handshake that passed.
+    peer_histories: Mutex<BTreeMap<NodeId, Vec<v1::ShardHistory>>>,
 }
 
 /// A shard of which a peer has another history.
@@ -70,6 +74,10 @@ fn from_wire(entry: &v1::CommittedEntry) -> Committed {
     Committed { id: LogId { leader_id, index: entry.index }, checksum: entry.checksum }
 }
 
+fn entries_of(history: &v1::ShardHistory) -> Vec<Committed> {
+    history.entries.iter().take(LEADER_STARTS_MAX + 1).map(from_wire).collect()
+}
+
 fn refusal(here: u64, reason: &dyn std::fmt::Display) -> String {
     format!("node {here} takes no part, because {reason}. Run `rowctl doctor`")
 }
@@ -82,7 +90,15 @@ impl Witness {
         suspension: Option<&Suspension>,
     ) -> Self {
         let suspended = suspension.map(|suspension| suspension.reason.clone());
-        Self { store, starts, seal, suspended, peers: Mutex::default() }
+        Self {
+            store,
+            starts,
+            seal,
+            suspended,
+            peers: Mutex::default(),
+            unsaved: Mutex::default(),
+            peer_histories: Mutex::default(),
+        }
     }
 
     fn peers(&self) -> MutexGuard<'_, BTreeMap<NodeId, Option<v1::StoreMark>>> {
@@ -139,6 +155,21 @@ impl Witness {
         Ok(())
     }
 
+    /// Returns a shard of which an earlier store has another history than the cluster. The peers' histories count too,
+    /// since a replica that began with a snapshot knows nothing of the leaders before it.
+    pub(super) fn forked_shard(
+        &self,
+        earlier: &BTreeMap<ShardId, Vec<Committed>>,
+    ) -> Option<ShardId> {
+        let mut current = Vec::from_iter(self.store.histories());
+        let of_peers = self.peer_histories.lock().unwrap_or_else(PoisonError::into_inner);
+        current.extend(of_peers.values().flatten().map(|it| (ShardId(it.shard), entries_of(it))));
+
+        current
+            .into_iter()
+            .find_map(|(shard, entries)| fork_index(earlier.get(&shard)?, &entries).map(|_| shard))
+    }
+
     fn is_old_copy(&self, hello: &v1::Hello) -> bool {
         hello
             .remembered
@@ -163,8 +194,7 @@ impl Witness {
         let fork_of = |history: &v1::ShardHistory| {
             let shard = ShardId(history.shard);
             let ours = own.get(&shard)?;
-            let theirs: Vec<_> =
-                history.entries.iter().take(LEADER_STARTS_MAX + 1).map(from_wire).collect();
+            let theirs = entries_of(history);
 
             let index = fork_index(ours, &theirs)?;
             Some(Fork { shard, index, is_overwritten: ours.last()?.id <= theirs.last()?.id })
@@ -194,8 +224,14 @@ impl Evidence for Witness {
 
     fn check_handshake(&self, hello: &v1::Hello) -> Result<(), String> {
         self.check(hello)?;
+
+        let peer = NodeId(hello.from_node);
+        let mut histories = self.peer_histories.lock().unwrap_or_else(PoisonError::into_inner);
+        histories.insert(peer, hello.histories.clone());
+        drop(histories);
+
         if hello.sealed {
-            self.seal.follow_peer(NodeId(hello.from_node));
+            self.seal.follow_peer(peer);
         }
         Ok(())
     }
@@ -211,15 +247,21 @@ impl Evidence for Witness {
     fn remember(&self, peer: NodeId, mark: v1::StoreMark) {
         let known = self.remembered(peer).filter(|known| known.incarnation == mark.incarnation);
         let age = |mark: v1::StoreMark| (mark.accepted_loss_ms, mark.start, mark.sequence);
-        if known.is_some_and(|known| age(known) >= age(mark)) {
-            return;
-        }
+        let mut unsaved = self.unsaved.lock().unwrap_or_else(PoisonError::into_inner);
+        let mark = match known.filter(|&known| age(known) >= age(mark)) {
+            Some(known) if unsaved.contains(&peer) => known,
+            Some(_) => return,
+            None => mark,
+        };
         self.peers().insert(peer, Some(mark));
 
         // The last of a full disk is kept for votes.
         let is_new_start = known.is_none_or(|known| known.start_id != mark.start_id);
-        if is_new_start || self.store.disk_usage().level == Level::Normal {
+        if is_new_start || self.store.disk_usage().level < Level::Exhausted {
+            unsaved.remove(&peer);
             self.store.write_row(NodeRow::PeerMark(peer), &mark.encode_to_vec()).ok();
+        } else {
+            unsaved.insert(peer);
         }
     }
 

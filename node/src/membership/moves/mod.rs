@@ -18,6 +18,8 @@
 //! - Each change names the members that it is based on, and fails if they have changed since.
 //! - A leader changes no members before it has committed an entry of its own.
 //! - A replica is deleted only once a committed entry has removed it, and its id is never reused.
+//! - Its log is deleted only while a member of the shard is connected, since their handshake has compared both
+//!   histories. A node that was removed from the cluster gets no handshake, and so keeps its replicas.
 //! - A replica is also kept while a leader with an outdated record could still promote it: it would be
 //!   a voter without data.
 
@@ -97,13 +99,14 @@ impl Replicas {
         Self { opener, busy: tokio::sync::Mutex::new(()) }
     }
 
-    /// Creates a replica of a shard whose membership at `index` is `members`. If the local replica was removed from the
-    /// group, deletes it first.
+    /// Creates a replica of a shard whose membership at `index` is `members`, for its `leader`. If the local replica was
+    /// removed from the group, deletes it first.
     pub async fn open(
         &self,
         shard: ShardId,
         members: &[u64],
         index: u64,
+        leader: NodeId,
     ) -> anyhow::Result<(ReplicaId, Incarnation)> {
         let _guard = self.busy.lock().await;
 
@@ -116,7 +119,7 @@ impl Replicas {
             was_founder || has_left(&group, members, index) == Some(true)
         });
         if is_removed {
-            self.close(shard).await?;
+            self.close(shard, &[leader]).await?;
         }
 
         let group = self.opener.join(shard).await?;
@@ -153,18 +156,30 @@ impl Replicas {
 
             // The store can't delete a replica that is still in use, and this handle would count as a use.
             drop(group);
-            if is_removed && let Err(error) = self.close(shard).await {
+            let nodes: Vec<NodeId> = known.replicas.iter().map(|replica| replica.node).collect();
+            if is_removed && let Err(error) = self.close(shard, &nodes).await {
                 tracing::debug!(%shard, %replica, %error, "failed to delete a replica; will retry");
             }
         }
     }
 
-    async fn close(&self, shard: ShardId) -> Result<(), store::Error> {
+    /// Deletes a replica, unless it may have sales that the shard's current `members` lack.
+    async fn close(&self, shard: ShardId, members: &[NodeId]) -> anyhow::Result<()> {
+        let has_log = self.opener.groups.get(shard).is_some_and(|group| {
+            group.raft().server_metrics().borrow_watched().membership_config.log_id().is_some()
+        });
+        let is_connected =
+            |&node: &NodeId| self.opener.transports.get(node).is_some_and(|to| to.is_up());
+        anyhow::ensure!(
+            !has_log || members.iter().any(is_connected),
+            "the old replica has not been compared with a member of its shard"
+        );
+
         if let Some(group) = self.opener.groups.remove(shard) {
             tracing::info!(%shard, replica = %group.replica(), "deleting a replica that was removed from its shard");
             stop(&group).await;
         }
-        self.opener.store.delete_replica(shard)
+        Ok(self.opener.store.delete_replica(shard)?)
     }
 
     /// Gives a halted replica the state that it has received from another, and starts it again under the same id.
@@ -303,7 +318,7 @@ impl ReplicaHosts for Mover {
         index: u64,
     ) -> Option<(ReplicaId, Incarnation)> {
         if node == self.here {
-            return self.replicas.open(shard, &members, index).await.ok();
+            return self.replicas.open(shard, &members, index, node).await.ok();
         }
 
         let from = Some(self.peers.hello(node));

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use rowlock_node::health::integrity::kept_stores::{
-    Circumstances, KEPT_MS, Label, STORE, keep_copy, list, set_aside, sweep,
+    Circumstances, Comparison, KEPT_MS, Label, STORE, keep_copy, list, set_aside, sweep,
 };
 use rowlock_node::health::integrity::suspension::Suspension;
 use rowlock_proto::{NodeId, ShardId};
@@ -28,7 +28,7 @@ fn replace_store(data: &Path, content: &str) {
 }
 
 fn left_after(data: &Path, now: Circumstances) -> Vec<String> {
-    sweep(data, Some(now)).unwrap();
+    sweep(data, Some(now), |_| Comparison::NoForkFound).unwrap();
     let content = |(_, dir): (u64, PathBuf)| fs::read_to_string(dir.join("store/file")).unwrap();
     list(data).unwrap().into_iter().map(content).collect()
 }
@@ -62,6 +62,35 @@ fn p3_store_that_was_replaced_from_a_peer_with_an_accepted_loss_is_never_deleted
         ["old"]
     );
     assert_eq!(left_after(dir.path(), A_WEEK_LATER), ["old"]);
+}
+
+#[test]
+fn p3_store_is_deleted_only_after_its_history_was_compared_and_had_no_fork() {
+    let short_of_space = Circumstances { is_disk_low: true, ..A_WEEK_LATER };
+    for (comparison, now) in [
+        (Comparison::Forked, A_WEEK_LATER),
+        (Comparison::Postponed, A_WEEK_LATER),
+        (Comparison::NoForkFound, short_of_space),
+    ] {
+        let dir = tempfile::tempdir().unwrap();
+        replace_store(dir.path(), "old");
+
+        let listed = sweep(dir.path(), Some(now), |_| comparison).unwrap();
+        assert_eq!(listed, [dir.path().join("store.kept-1")], "{comparison:?}");
+
+        let is_kept_for_good = !left_after(dir.path(), A_WEEK_LATER).is_empty();
+        assert_eq!(is_kept_for_good, comparison == Comparison::Forked);
+    }
+}
+
+#[test]
+fn compared_store_is_deleted_early_if_the_space_is_needed() {
+    let dir = tempfile::tempdir().unwrap();
+    replace_store(dir.path(), "old");
+    let soon = Circumstances { time_ms: 1, ..A_WEEK_LATER };
+
+    assert_eq!(left_after(dir.path(), soon), ["old"]);
+    assert_eq!(left_after(dir.path(), Circumstances { is_disk_low: true, ..soon }), [""; 0]);
 }
 
 #[test]

@@ -10,7 +10,8 @@ use rowlock_node::net::acknowledged::observer;
 use rowlock_node::net::handshake::Evidence;
 use rowlock_proto::{NodeId, v1};
 use rowlock_raft_store::engine::memory::MemEngine;
-use rowlock_raft_store::store::{Identity, Store, Tuning};
+use rowlock_raft_store::reserve::{Level, Limits};
+use rowlock_raft_store::store::{Config, Identity, Store, Tuning};
 use rowlock_raft_store::types::{LeaderId, LogId};
 
 fn witness(node: u64) -> Arc<Witness> {
@@ -18,6 +19,30 @@ fn witness(node: u64) -> Arc<Witness> {
     let store = Store::open_on(Arc::new(MemEngine::new()), identity, Tuning::default()).unwrap();
     let starts = Starts::record(&store, None).unwrap();
     Arc::new(Witness::new(Arc::new(store), starts, Arc::default(), None))
+}
+
+#[test]
+fn p3_node_that_is_short_of_space_remembers_a_peers_mark_after_a_restart() {
+    let dir = tempfile::tempdir().unwrap();
+    let start = || {
+        let identity = Identity { cluster: [0; 16], node: NodeId(1), replicas: BTreeMap::new() };
+        let limits = Limits { ballast_bytes: Some(4 << 20), free_bytes_min: Some(u64::MAX / 4) };
+        let tuning = Tuning { reserve: Some(limits), ..Tuning::default() };
+        let store =
+            Store::open(Config { dir: dir.path().join("store"), identity, tuning }).unwrap();
+        assert_eq!(store.disk_usage().level, Level::Low);
+        Witness::new(Arc::new(store), Starts::default(), Arc::default(), None)
+    };
+    let first = witness(2).own_mark();
+    let later = v1::StoreMark { sequence: first.sequence + 100, ..first };
+
+    let before = start();
+    before.remember(NodeId(2), first);
+    before.remember(NodeId(2), later);
+    before.store.close().unwrap();
+    drop(before);
+
+    assert_eq!(start().remembered(NodeId(2)), Some(later));
 }
 
 #[test]

@@ -59,7 +59,7 @@ async fn p10_cleanup_with_an_outdated_record_deletes_nothing() {
     let opener = opener(dir.path());
     let groups = Arc::clone(&opener.groups);
     let replicas = Replicas::new(opener);
-    replicas.open(SHARD, &[1], 5).await.unwrap();
+    replicas.open(SHARD, &[1], 5, NodeId(1)).await.unwrap();
     let (map_sender, current) = watch::channel(map(2, HERE));
     replicas.delete_unwanted(&current, 1).await;
     assert!(groups.get(SHARD).is_some(), "it is wanted by now");
@@ -68,6 +68,28 @@ async fn p10_cleanup_with_an_outdated_record_deletes_nothing() {
     assert!(groups.get(SHARD).is_some(), "others may not know yet that it is not wanted");
     replicas.delete_unwanted(&current, 3).await;
     assert!(groups.get(SHARD).is_none());
+}
+
+/// A replaced node is refused by its peers, so it can't know whether they have its sales.
+#[tokio::test]
+async fn p3_removed_replica_is_kept_until_a_member_has_shaken_hands() {
+    let dir = tempfile::tempdir().unwrap();
+    let opener = opener(dir.path());
+    let group = opener.join(SHARD).await.unwrap();
+    let (raft, incarnation) = (group.raft(), opener.store.incarnation());
+    let here = ReplicaLocation { node: HERE.0, incarnation, addr: String::new() };
+    raft.initialize(BTreeMap::from([(group.replica().0, here)])).await.unwrap();
+    let wait = raft.wait(Some(Duration::from_secs(60)));
+    wait.applied_index_at_least(Some(1), "the first commit").await.unwrap();
+    let (groups, replicas) = (Arc::clone(&opener.groups), Replicas::new(opener));
+    let is_kept = || groups.get(SHARD).is_some_and(|now| Arc::ptr_eq(&now, &group));
+
+    let (_map_sender, current) = watch::channel(map(3, NodeId(1)));
+    replicas.delete_unwanted(&current, 3).await;
+    assert!(is_kept(), "the cleanup deleted it");
+
+    let refusal = replicas.open(SHARD, &[1], 5, NodeId(1)).await.unwrap_err();
+    assert!(is_kept() && refusal.to_string().contains("has not been compared"), "{refusal}");
 }
 
 #[tokio::test]
