@@ -228,6 +228,31 @@ async fn an_organiser_adds_two_taxes_rounds_cash_and_refunds_an_amount() {
     page.see("The old tickets stop working").await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn opening_an_order_issues_no_receipt() {
+    let world = World::of_organisation().await;
+    let server = &world.server;
+    let event = server.event_by("admin", &world.venue, world.owned(json!({}))).await;
+    let sale =
+        json!({"seatIds": [server.seats(&event).await[0]], "buyer": {"name": "Clara Wrong"}});
+    let held = http!(server, "admin" POST "/events/{event}/bookings" with sale => 201);
+    let cash = json!({"tender": "cash", "amount": held.at("/totalAmount"), "reference": "till-1"});
+    http!(server, "admin" POST "/bookings/{held}/confirm-direct" with cash => 200);
+    let receipts = async || server.app.inventory.papers(held.id().parse().unwrap()).await.unwrap();
+
+    let mut page = Browser::start(Screen::Desktop).await;
+    page.open(&format!("{}/desk/#token={}", server.serve().await, server.token_of("admin"))).await;
+    page.see("Events").await;
+    page.run(&format!("location.hash = '#/orders/{held}'")).await;
+    page.see("Clara Wrong").await;
+    assert_eq!(receipts().await.value.len(), 0);
+
+    page.click("Show receipts").await;
+    page.see("-00001").await;
+    page.check("receipts").await;
+    assert_eq!(receipts().await.value.len(), 1);
+}
+
 /// If the page were started twice, the abandoned start could be the one that ends up on the screen.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_link_signs_in_and_shows_the_page_once() {

@@ -4,7 +4,6 @@ use api_base::problem::Problem;
 use api_domain::moves::selling_clerk;
 use api_domain::order::Order;
 use api_domain::owner::{Claim, Owner, StoredOrder, buyer_email};
-use api_domain::purchase::has_links;
 use api_domain::ticket::{Action, Ticket, last_holder};
 use rowlock_client::types::{Booking, Event, TicketId, UserId};
 use rowlock_client::{Answered, CLUSTER, Position};
@@ -18,7 +17,7 @@ use crate::identity::caller::Caller;
 
 /// Returns the user for whom the caller acts on a booking. That is the caller, except for a desk sale: all who
 /// may sell for its event stand for its clerk, and a clerk who may not stands for nobody. They also stand for a
-/// subscriber who paid them and has no email address.
+/// subscriber who paid them and has no email address, and for a buyer whose account is deleted.
 async fn acts_for(app: &App, caller: &Caller, order: &StoredOrder) -> Result<UserId, Problem> {
     if caller.order.is_some() {
         return Ok(caller.user);
@@ -28,9 +27,7 @@ async fn acts_for(app: &App, caller: &Caller, order: &StoredOrder) -> Result<Use
     let is_clerk = owner.claim_of(caller.user) == Claim::WhileSeller;
     let is_desk_sale =
         owner.is_organiser() || selling_clerk(order, &order.ledger) == Some(caller.user);
-    let may_lack_link = order.user != caller.user
-        && buyer_email(order).is_none()
-        && has_links(order, &order.ledger);
+    let may_lack_link = order.user != caller.user && buyer_email(order).is_none();
     if !is_desk_sale && !may_lack_link {
         return Ok(caller.user);
     }
@@ -38,7 +35,7 @@ async fn acts_for(app: &App, caller: &Caller, order: &StoredOrder) -> Result<Use
         return Ok(if is_clerk { CLUSTER } else { caller.user });
     }
 
-    let is_served = is_desk_sale || purchases::of(app, order.clone()).await?.is_served_by_desk();
+    let is_served = is_desk_sale || Box::pin(purchases::is_served_by_desk(app, order)).await?;
     Ok(if is_served { order.user } else { caller.user })
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use api_base::problem::Problem;
-use api_domain::owner::StoredOrder;
+use api_domain::owner::{Owner, StoredOrder, buyer_email};
 use api_domain::purchase::{Actor, MOVED_BOOKINGS_MAX, Progress, Purchase, Walk, Wanted};
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, try_join_all};
@@ -100,6 +100,20 @@ pub(super) async fn read_member(
         && Box::pin(organiser_of_event(app, order.event)).await?
             == Box::pin(organiser_of_event(app, event)).await?;
     Ok(is_meant.then_some(order))
+}
+
+/// Returns true if only the desk can hand out the buyer's tickets of an order, so that its sellers stand for the buyer.
+pub(crate) async fn is_served_by_desk(app: &App, order: &StoredOrder) -> Result<bool, Error> {
+    let Some(customer) = Owner::of(order).customer() else { return Ok(true) };
+    if buyer_email(order).is_some() {
+        return Ok(false);
+    }
+    if of(app, order.clone()).await?.is_served_by_desk() {
+        return Ok(true);
+    }
+
+    // Its tickets stay valid when an account is deleted, and a change of seats gives them new codes.
+    Ok(order.state.was_sold() && app.inventory.account(customer).await?.value.deleted)
 }
 
 /// Describes a caller who has a right to the named booking. `is_staff` says whether they have the permission for its event.

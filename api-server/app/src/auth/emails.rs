@@ -17,7 +17,7 @@ use http::Uri;
 use rowlock_client::accounts::{ApiKey, LinkPurpose, PasswordProof};
 use rowlock_client::organisations::{MemberRole, Organisation};
 use rowlock_client::types::{
-    Booking, BookingState, Event, EventId, OrganisationId, UserEntry, UserId,
+    Booking, BookingId, BookingState, Event, EventId, OrganisationId, UserEntry, UserId,
 };
 use rowlock_client::{Error, key};
 use rowlock_proto::ErrorCode;
@@ -208,7 +208,7 @@ async fn send_link(
 }
 
 /// A security-relevant change to an account, of which the user is alerted.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum Change {
     ApiKeyCreated,
     /// The password was changed. Holds the number of API keys that still work.
@@ -216,6 +216,8 @@ pub(crate) enum Change {
     PhoneChanged,
     /// A user of the OpenID Connect issuer has joined the account.
     IdentityLinked,
+    /// The tickets of one of the account's orders now go to this address.
+    TicketsRedirected(BookingId, String),
 }
 
 /// Emails the user, in the background, about a security-relevant change to their account.
@@ -249,6 +251,11 @@ pub(crate) fn send_change_alert(app: &App, user: UserId, change: Change) {
                 base
             ),
             Change::PhoneChanged => t!("The phone number of your account was changed.").to_owned(),
+            Change::TicketsRedirected(order, address) => t!(
+                "The tickets of your order {0} now go to {1}. The organiser can correct that address.",
+                order.reference(),
+                address
+            ),
         };
         let text = t!(
             "{0}\n\nIf it was not you, set a new password by email. That ends all sessions and revokes all \

@@ -15,7 +15,8 @@ use rowlock_client::types::{Booking, BookingState, RequestKey, UserId};
 use super::personal_data;
 use crate::access::{find, load};
 use crate::app::App;
-use crate::auth::emails::{self, AddressChange, Delivery};
+use crate::auth::emails::{self, AddressChange, Change, Delivery};
+use crate::auth::person::plain_address;
 use crate::notify;
 use crate::seasons::holds::is_open_renewal;
 use crate::tickets::friends;
@@ -116,7 +117,27 @@ impl<'a> Changed<'a> {
 
         let to_old_address = Box::pin(self.write_to_old_address(app, named, delivery)).await;
         let to_buyer = Box::pin(self.write_to_buyer(app, named, delivery)).await;
-        to_buyer.and(to_old_address).and(to_friends)
+        let to_account = Box::pin(self.alert_account(app, named)).await;
+        to_buyer.and(to_old_address).and(to_account).and(to_friends)
+    }
+
+    /// Tells an account that its session has sent its tickets elsewhere: the session may be that of a lost phone.
+    async fn alert_account(&self, app: &App, named: &StoredOrder) -> Result<(), Problem> {
+        let is_by_owner = !self.by_link && Owner::of(named).customer() == Some(self.by);
+        let is_redirected = named.state.was_sold() && self.old_address != buyer_email(named);
+        let Some(address) = buyer_email(named).filter(|_| is_by_owner && is_redirected) else {
+            return Ok(());
+        };
+        let Some(user) = find::optional(app.inventory.user(self.by).await)? else { return Ok(()) };
+
+        // The old address and the new one get emails of their own. An unverified one may be a stranger's.
+        let own_address = plain_address(&user.value.user.email);
+        let is_told = own_address == address || self.old_address == Some(&own_address);
+        if !is_told && app.inventory.account(self.by).await?.value.verified_ms != 0 {
+            let change = Change::TicketsRedirected(named.id, address.to_owned());
+            emails::send_change_alert(app, self.by, change);
+        }
+        Ok(())
     }
 
     async fn write_to_old_address(

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use api_base::problem::Problem;
 use api_base::time;
-use api_domain::owner::Owner;
 use api_domain::status::is_upcoming;
 use rowlock_client::Answered;
 use rowlock_client::types::{Booking, BookingState, Event};
@@ -54,7 +53,6 @@ pub async fn read(call: &Call, access: OrderAccess) -> Result<Answered<Overview>
     dates.sort_by_key(|date| date.event.spec.date_ms);
 
     let is_divided = is_staff && purchase.is_divided();
-    let is_served_by_desk =
-        Owner::of(purchase.named()).is_organiser() || purchase.is_served_by_desk();
+    let is_served_by_desk = Box::pin(purchases::is_served_by_desk(app, purchase.named())).await?;
     Ok(Answered { value: Overview { dates, is_divided, is_served_by_desk }, at })
 }

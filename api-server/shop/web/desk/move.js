@@ -10,6 +10,7 @@ import { doing, field, form, say } from "../shared/ui.js";
 import { dateLink, datesOf, isToCome } from "./all-dates.js";
 import { chooser } from "./chooser.js";
 import { placesOf } from "./parts.js";
+import { purchaseOf } from "./purchase.js";
 
 const pendingName = ({ bookingId }) => `rowlock.move.${bookingId}`;
 
@@ -139,6 +140,13 @@ async function choose(booking, event, me, signal) {
   return el("div.sides", places.element, side);
 }
 
+/** Says how the buyer gets the new tickets. */
+async function destination(booking) {
+  if (booking.buyer?.email) return t("The new tickets go to {0}.", booking.buyer.email);
+  if (booking.atDesk || (await purchaseOf(booking)).servedByDesk) return t("Print the new tickets afterwards.");
+  return t("The order has no email address. A buyer with an account finds the new tickets there. For a guest, enter an address first.");
+}
+
 /** Returns the form that shows the amounts, asks how the difference is paid, and makes the move. */
 async function settle(booking, body, { mayRefund, cancel }) {
   const amount = (value) => money(value, booking.currency);
@@ -179,7 +187,7 @@ async function settle(booking, body, { mayRefund, cancel }) {
     warning,
     payment,
     mayRefund && el("label.check.small", el("input", { type: "checkbox", name: "separately" }), t("Take the whole amount, and refund the online payment")),
-    el("p.small.soft", booking.buyer?.email ? t("The new tickets go to {0}.", booking.buyer.email) : booking.atDesk ? t("Print the new tickets afterwards.") : t("The new tickets go to the buyer's account.")),
+    el("p.small.soft", await destination(booking)),
   );
   it.addEventListener("change", ({ target }) => target.name !== "reference" && quote().catch((problem) => say(problem.message)));
   await quote();

@@ -1,7 +1,7 @@
 // One order: its tickets, buyer and payment, and everything that can be done for its buyer.
 
 import * as api from "../shared/api.js";
-import { el } from "../shared/dom.js";
+import { el, fill } from "../shared/dom.js";
 import { money, sum, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { ask, badge, dialog, doing, form, say } from "../shared/ui.js";
@@ -22,8 +22,6 @@ const TENDERS = { cash: t("Cash"), card: t("Card at the desk"), invoice: t("Invo
 export default async function order({ order: id, me }) {
   const booking = await api.get(`/bookings/${id}`);
   const [event, purchase, ticket] = await Promise.all([api.get(`/events/${booking.eventId}`), purchaseOf(booking), booking.seasonId && seasonTicketOf(booking)]);
-  // There are no receipts if nothing was paid, or no seller is named.
-  const { receipts: papers = [] } = booking.confirmedAt ? await api.get(`/bookings/${booking.bookingId}/receipts`).catch(() => ({})) : {};
   const buyer = booking.buyer ?? (booking.userId === me.id && !booking.atDesk ? me : null);
   const isSold = booking.status === "CONFIRMED";
   const hasOthers = hasOtherDates(booking, purchase);
@@ -66,7 +64,7 @@ export default async function order({ order: id, me }) {
         ),
         chargebackList(booking, event),
         (booking.refunds ?? []).length > 0 && refundList(booking, event, me.manages(event)),
-        papers.length > 0 && receipts(papers, booking),
+        booking.confirmedAt && receipts(booking),
       ),
       el("div.stack", (isSold || hasOthers) && actions(opened, me, buyer), contact(opened, buyer, me)),
     ),
@@ -101,11 +99,20 @@ function totalsOf(booking) {
   return [paid, [booking.movedTo ? t("Left on this order") : t("Left after refunds"), booking.remainingAmount]];
 }
 
-function receipts(papers, { bookingId, combined }) {
+/** Listing receipts issues them for good, so that waits until staff have had a chance to correct or erase the buyer. */
+function receipts({ bookingId, combined }) {
   const line = (it) =>
     el("li.line.apart", el("span", `${it.kind === "RECEIPT" ? t("Receipt") : t("Credit note")} ${it.number}`, el("span.soft", ` · ${money(it.amount, it.currency)}`)), doing(t("Print"), () => openPdf(new URL(it.downloadUrl, location.href).href.split("/api/v1")[1])));
   const statement = combined && el("li.line.apart", el("span", t("Statement for all dates")), doing(t("Print"), () => openPdf(`/bookings/${bookingId}/statement.pdf`)));
-  return el("section.card.stack", el("h2", t("Receipts")), el("ul.plain.stack.tight", papers.map(line), statement));
+
+  const content = el("div.stack.tight", { tabindex: -1 });
+  async function show() {
+    const { receipts: papers } = await api.get(`/bookings/${bookingId}/receipts`);
+    fill(content, papers.length > 0 ? el("ul.plain.stack.tight", papers.map(line), statement) : el("p.soft", t("Nothing was paid, so there is no receipt.")));
+    content.focus();
+  }
+  fill(content, el("p.small.soft", t("A receipt is issued when it is first shown, and never changes. Correct the buyer first.")), el("div", doing(t("Show receipts"), show)));
+  return el("section.card.stack", el("h2", t("Receipts")), content);
 }
 
 function actions(opened, me, buyer) {

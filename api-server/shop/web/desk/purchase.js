@@ -30,6 +30,8 @@ import { isUsed } from "./ticket-states.js";
  * @property {object[]} [refunds]
  * @property {Chargeback[]} [chargebacks]
  * @property {{ status: string }} [risk]
+ * @property {boolean} [atDesk]
+ * @property {{ email?: string }} [buyer]
  * @property {string} [seasonId]
  * @property {object} [combined]
  * @property {object} [movedFrom]
@@ -41,12 +43,14 @@ export const hasLinks = ({ seasonId, combined, movedFrom, movedTo }) =>
   Boolean(seasonId ?? combined ?? movedFrom ?? movedTo);
 
 /**
- * Returns no dates for an order that is unpaid or has no links.
+ * Returns no dates for an order that is unpaid, or has no links and somebody to hand its tickets to.
  * @param {Booking} booking
  * @returns {Promise<Purchase>}
  */
 export async function purchaseOf(booking) {
-  if (!hasLinks(booking) || !["CONFIRMED", "REFUNDED"].includes(booking.status)) return { bookings: [] };
+  const mayNeedDesk = !booking.atDesk && !booking.buyer?.email;
+  const wasSold = ["CONFIRMED", "REFUNDED"].includes(booking.status);
+  if (!wasSold || !(hasLinks(booking) || mayNeedDesk)) return { bookings: [] };
 
   // Tonight's order must open even if the shard of another date does not answer.
   return api.get(`/bookings/${booking.bookingId}/purchase`).catch(() => ({ bookings: [], isUnreadable: true }));

@@ -202,6 +202,45 @@ async fn another_address_than_a_verified_one_keeps_the_codes() {
 }
 
 #[tokio::test]
+async fn verified_account_hears_that_its_tickets_go_to_another_address() {
+    let (server, event) = Server::with_event().await;
+    server.add_user("alice").await;
+    http!(server, "alice" POST "/users/me/verification" => success);
+    verify(&server, ALICE).await;
+    let paid = server.buy(&event, "alice").await;
+
+    http!(server, "alice" PUT "/bookings/{paid}/buyer" {"email": RIGHT} => 200);
+
+    until_email(&server, ALICE, "Your account has changed").await;
+    let alert =
+        emails_to(&server, ALICE).into_iter().find(|it| it.contains("has changed")).unwrap();
+    let alert = alert.replace("=\r\n", "").replace("=\n", "");
+    assert!(alert.contains(RIGHT) && alert.contains(paid.text_at("/bookingReference")), "{alert}");
+}
+
+#[tokio::test]
+async fn sellers_print_an_accounts_tickets_only_once_it_is_deleted() {
+    let (server, event, seats) = Server::with_seats().await;
+    let dina = verified_account(&server, DINA).await;
+    let held = http!(server, bearer(dina) POST "/bookings" {"eventId": event, "seatIds": [seats[0]]} => 201);
+    let paid = server.pay_as(&held, &dina).await;
+    settle(&server).await;
+    let (download, purchase) =
+        (format!("/bookings/{paid}/download?atDesk=true"), format!("/bookings/{paid}/purchase"));
+    http!(server, "organiser" GET download => 404);
+    http!(server, "organiser" GET purchase => .servedByDesk == false);
+
+    http!(server, bearer(dina) DELETE "/users/me" {"password": "correct horse"} => 204);
+    let exchange = json!({"givePlaces": [0], "seatIds": [seats[1]]});
+    http!(server, "organiser" POST "/bookings/{paid}/exchange" with exchange => 200);
+
+    http!(server, "organiser" GET purchase => .servedByDesk == true);
+    http!(server, "organiser" GET download => 200);
+    http!(server, "alice" GET download => 404);
+    http!(server, "organiser" PUT "/bookings/{paid}/buyer" {"email": RIGHT} => 403 "not-allowed");
+}
+
+#[tokio::test]
 async fn accounts_own_address_keeps_the_codes() {
     let (server, event) = Server::with_event().await;
     server.add_user("alice").await;
