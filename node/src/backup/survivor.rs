@@ -367,7 +367,7 @@ pub(crate) fn histories_of_closed(
     data: &Path,
     node: NodeId,
     layout: Layout,
-) -> anyhow::Result<BTreeMap<ShardId, Vec<Committed>>> {
+) -> anyhow::Result<kept_stores::Histories> {
     let copy = StoreCopy { dir: data.join(CHECKPOINT), node, layout };
     let read = || {
         kept_stores::copy_store(data, &copy.dir).context("copy the store")?;

@@ -413,6 +413,7 @@ impl Core {
             pace: config.check,
             repairs_automatically: !config.placement.no_automatic_repair,
             witness: Arc::clone(&witness),
+            read_histories: survivor::histories_of_closed,
             store: Arc::clone(&store),
             groups: Arc::clone(&groups),
             peers: Arc::clone(&peers),

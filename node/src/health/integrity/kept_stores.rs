@@ -13,19 +13,20 @@
 //! A crash between two renames leaves a mark without a store. The node is then suspended, finds that no shard needs it,
 //! and sets the rest aside.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use rowlock_proto::NodeId;
+use rowlock_proto::{NodeId, ShardId};
+use rowlock_raft_store::log::history::Committed;
 use rowlock_raft_store::reserve::{Level, Volume, is_no_space};
 use serde::{Deserialize, Serialize};
 
 use super::suspension::{self, Suspension};
 use super::{Findings, Integrity, Witness, repair};
-use crate::backup::survivor;
 use crate::base::meta::{self, Layout};
 
 pub const STORE: &str = "store";
@@ -38,6 +39,11 @@ pub const KEPT_MS: u64 = 7 * 24 * 3_600_000;
 const INTERVAL: Duration = Duration::from_secs(2);
 /// Free space that a second store needs beside its own size, unless that is more than an eighth of the disk.
 const MARGIN_BYTES: u64 = 2 << 30;
+
+/// What a store knew to be committed, for each of its shards.
+pub(crate) type Histories = BTreeMap<ShardId, Vec<Committed>>;
+/// Reads the histories of the closed store in a data directory. The code for that is in a higher layer.
+pub(crate) type ReadHistories = fn(&Path, NodeId, Layout) -> anyhow::Result<Histories>;
 
 /// Says how long a store is kept. One without a label is never deleted.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -251,9 +257,9 @@ pub fn sweep(
     Ok(permanent)
 }
 
-fn compare_history(kept: &Path, here: NodeId, layout: Layout, witness: &Witness) -> Comparison {
+fn compare_history(kept: &Path, read: anyhow::Result<Histories>, witness: &Witness) -> Comparison {
     let dir = kept.display();
-    let histories = match survivor::histories_of_closed(kept, here, layout) {
+    let histories = match read {
         Ok(histories) => histories,
         Err(error) if is_no_space(error.as_ref()) => return Comparison::Postponed,
         Err(error) => {
@@ -274,7 +280,9 @@ impl Integrity {
             let data = self.parts.data.clone();
             let (here, layout) = (self.parts.here, self.parts.map.borrow().layout);
             let witness = Arc::clone(&self.parts.witness);
-            let compare = move |kept: &Path| compare_history(kept, here, layout, &witness);
+            let read = self.parts.read_histories;
+            let compare =
+                move |kept: &Path| compare_history(kept, read(kept, here, layout), &witness);
 
             match tokio::task::spawn_blocking(move || sweep(&data, now, compare)).await {
                 Ok(Ok(permanent)) => {

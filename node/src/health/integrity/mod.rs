@@ -104,6 +104,7 @@ pub(crate) struct Parts {
     pub(crate) repairs_automatically: bool,
     pub(crate) store: Arc<Store>,
     pub(crate) witness: Arc<Witness>,
+    pub(crate) read_histories: kept_stores::ReadHistories,
     pub(crate) groups: Arc<Groups>,
     pub(crate) peers: Arc<Peers>,
     pub(crate) clock: Arc<Clock>,
