@@ -362,7 +362,7 @@ fn apply_log(group: &mut store::Group, end: u64) -> anyhow::Result<()> {
     }
 }
 
-/// Returns what the closed store in `data` knew to be committed, for each shard that can be read.
+/// Reads the committed log entries that the closed store in `data` remembers. It skips unreadable shards.
 pub(crate) fn histories_of_closed(
     data: &Path,
     node: NodeId,

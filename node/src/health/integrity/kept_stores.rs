@@ -40,7 +40,7 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// Free space that a second store needs beside its own size, unless that is more than an eighth of the disk.
 const MARGIN_BYTES: u64 = 2 << 30;
 
-/// What a store knew to be committed, for each of its shards.
+/// Maps each shard of a store to the committed log entries that the store remembers.
 pub(crate) type Histories = BTreeMap<ShardId, Vec<Committed>>;
 /// Reads the histories of the closed store in a data directory. The code for that is in a higher layer.
 pub(crate) type ReadHistories = fn(&Path, NodeId, Layout) -> anyhow::Result<Histories>;

@@ -47,7 +47,7 @@ pub struct Witness {
     peers: Mutex<BTreeMap<NodeId, Option<v1::StoreMark>>>,
     /// The peers whose cached mark is newer than their row, because the disk was full.
     unsaved: Mutex<BTreeSet<NodeId>>,
-    /// What each peer had committed at its last handshake that passed.
+    /// Holds the committed log entries that each peer sent in its last successful handshake.
     peer_histories: Mutex<BTreeMap<NodeId, Vec<v1::ShardHistory>>>,
 }
 
