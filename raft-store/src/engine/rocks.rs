@@ -461,7 +461,11 @@ impl Engine for RocksEngine {
     }
 
     fn check_files(&self, pace: &mut Pace<'_>) -> Result<(), Error> {
-        scrub::check(&self.db, pace)
+        let checked = scrub::check(&self.db, pace);
+        if let (Err(_), Some(keeper)) = (&checked, &self.mark) {
+            keeper.check_logs_again();
+        }
+        checked
     }
 
     fn compact(&self) -> Result<(), Error> {

@@ -21,6 +21,9 @@
 //! batch, ends in zeros. RocksDB refuses those, so zeros at the end are cut off here, as if the file had never been
 //! longer.
 
+#[cfg(feature = "rocksdb")]
+pub(crate) mod tail;
+
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read};
 use std::ops::Range;
@@ -86,6 +89,11 @@ fn crc_start(kind: u8) -> u32 {
     crc_update(u32::MAX, kind)
 }
 
+/// Returns the running CRC of a whole record.
+fn record_crc(kind: u8, payload: &[u8]) -> u32 {
+    !crc32c::crc32c_append(!crc_start(kind), payload)
+}
+
 /// True if the checksum matches any number of the remaining bytes: then they are a complete record whose length is
 /// wrong. Of 130,000 records that were really torn, one matches by chance.
 fn matches_at_some_length(kind: u8, rest: &[u8], checksum: u32) -> bool {
@@ -99,7 +107,7 @@ fn matches_at_some_length(kind: u8, rest: &[u8], checksum: u32) -> bool {
 
 /// Returns true if one flipped bit in the checksum, the kind or the payload explains the checksum mismatch.
 fn is_one_bit_off(kind: u8, payload: &[u8], checksum: u32) -> bool {
-    let crc = payload.iter().fold(crc_start(kind), |crc, &byte| crc_update(crc, byte));
+    let crc = record_crc(kind, payload);
     if (0..u32::BITS).any(|bit| masked(crc) ^ (1 << bit) == checksum) {
         return true;
     }
@@ -156,8 +164,7 @@ fn check_block(block: &[u8]) -> Result<Option<usize>, BadRecord> {
             };
         };
 
-        let crc = payload.iter().fold(crc_start(kind), |crc, &byte| crc_update(crc, byte));
-        if masked(crc) != checksum {
+        if masked(record_crc(kind, payload)) != checksum {
             return fault("a record's checksum does not match");
         }
 
@@ -226,28 +233,38 @@ fn records(mut block: &[u8]) -> impl Iterator<Item = (u8, &[u8])> {
     })
 }
 
+/// Collects the head of a batch from its records. The end of a block can divide even the head.
+#[derive(Clone, Copy, Debug, Default)]
+struct BatchHead {
+    bytes: [u8; BATCH_HEAD_BYTES],
+    filled: usize,
+}
+
+impl BatchHead {
+    /// Takes the next record. If that ends a batch, returns the sequence numbers of its writes.
+    fn add(&mut self, kind: u8, payload: &[u8]) -> Option<Range<u64>> {
+        let taken = payload.len().min(BATCH_HEAD_BYTES - self.filled);
+        self.bytes[self.filled..][..taken].copy_from_slice(&payload[..taken]);
+        self.filled += taken;
+
+        if !ENDING_KINDS.contains(&kind) || std::mem::take(&mut self.filled) < BATCH_HEAD_BYTES {
+            return None;
+        }
+
+        let start = u64::from_le_bytes(*self.bytes.first_chunk()?);
+        let count = u32::from_le_bytes(*self.bytes.last_chunk()?);
+        Some(start..start.saturating_add(count.into()))
+    }
+}
+
 /// Returns the sequence numbers of the writes in a log that has passed [`check_log`]; `None` if it has no whole batch.
 pub fn sequences(log: &[u8]) -> Option<Range<u64>> {
-    let mut all: Option<Range<u64>> = None;
-    // The end of a block can divide even the head of a batch.
-    let mut head = Vec::with_capacity(BATCH_HEAD_BYTES);
+    let mut head = BatchHead::default();
+    let all_records = log.chunks(BLOCK_BYTES).flat_map(records);
+    let batches = all_records.filter_map(|(kind, payload)| head.add(kind, payload));
 
-    for (kind, payload) in log.chunks(BLOCK_BYTES).flat_map(records) {
-        let missing = BATCH_HEAD_BYTES - head.len();
-        head.extend(payload.iter().take(missing));
-        if !ENDING_KINDS.contains(&kind) {
-            continue;
-        }
-
-        if let Some((sequence, count)) = head.first_chunk().zip(head.last_chunk()) {
-            let start = u64::from_le_bytes(*sequence);
-            let end = start.saturating_add(u32::from_le_bytes(*count).into());
-            // A batch in unwritten pages reads as zeros, and must not lower the end.
-            all = Some(all.map_or(start..end, |all| all.start..all.end.max(end)));
-        }
-        head.clear();
-    }
-    all
+    // A batch in unwritten pages reads as zeros, and must not lower the end.
+    batches.reduce(|all, batch| all.start..all.end.max(batch.end))
 }
 
 /// Cuts a damaged log off before its first invalid record, and returns true if it did. This loses synced writes, so it

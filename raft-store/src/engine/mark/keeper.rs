@@ -3,7 +3,8 @@
 //! A process can go on writing and syncing a file that was deleted, and loses all of it when it stops. The code handles
 //! these cases:
 //! - The directory, `CURRENT` or the manifest is deleted, replaced or cut short: the store is in doubt.
-//! - The same happens to a write-ahead log: its writes are still in memory, and a flush saves them.
+//! - The same happens to a write-ahead log, or one of its records is damaged: its writes are still in memory, and a
+//!   flush saves them.
 //! - The same happens to the mark: it is written anew.
 //! - RocksDB itself replaces a file while it is looked at: only a loss that a second look confirms counts.
 //! - The process has no file descriptor left: the files are looked at in the next round.
@@ -192,7 +193,11 @@ impl Keeper {
     }
 
     fn look_at_logs(&self, db: &DB) -> Result<Vec<Prefix>, Error> {
+        // This is read before the files, so that they must have all of it.
+        let synced_sequence = self.file().as_ref().map_or(0, |file| file.record().mark.sequence);
+
         let mut logs = lock(&self.logs);
+        logs.synced_sequence = synced_sequence;
         let prefixes = logs.look(db).or_else(|_| logs.look(db))?;
 
         self.may_have_copies.store(false, Ordering::SeqCst);
@@ -252,6 +257,11 @@ impl Keeper {
         if matches!(self.look_at_logs(db), Err(Error::InDoubt(_))) {
             self.put_back_logs(db);
         }
+    }
+
+    /// Makes the next round read the logs from their beginning, and save them if they are damaged.
+    pub(crate) fn check_logs_again(&self) {
+        lock(&self.logs).rewind();
     }
 
     /// Call this after each sync, so that what it made durable is in the copies too.

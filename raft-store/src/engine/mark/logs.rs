@@ -19,6 +19,7 @@ use super::seen::Seen;
 use crate::engine::Error;
 use crate::engine::reserve::Volume;
 use crate::engine::rocks::oldest_needed_log;
+use crate::engine::wal::tail::Tail;
 
 /// Name of a copy until it is complete. RocksDB ignores it.
 const PARTIAL_COPY: &str = "log-copy.partial";
@@ -147,6 +148,8 @@ pub(super) struct Logs {
     /// Lengths of the logs at the opening. A store that opens on a full disk keeps its old logs, and RocksDB does not
     /// record how long they are.
     inherited: BTreeMap<u64, u64>,
+    /// The sequence number up to which the logs are known to have been synced.
+    pub(super) synced_sequence: u64,
 }
 
 impl Logs {
@@ -187,7 +190,24 @@ impl Logs {
             let bytes = self.inherited.get(&number).copied().unwrap_or(0);
             prefixes.push(Prefix { number, bytes });
         }
+
+        self.check_end()?;
         Ok(prefixes)
+    }
+
+    /// Fails if the newest log lacks synced writes. Until RocksDB writes again, a cut at its end shows in no other way.
+    fn check_end(&self) -> Result<(), Error> {
+        let Some((&number, newest)) = self.open.last_key_value() else { return Ok(()) };
+        let is_short =
+            newest.seen.tail.last_sequence.is_some_and(|last| last < self.synced_sequence);
+        if is_short { Err(lost(&log_name(number))) } else { Ok(()) }
+    }
+
+    /// Makes the next look check all records, and not only the new ones.
+    pub(super) fn rewind(&mut self) {
+        for log in self.open.values_mut() {
+            log.seen.tail = Tail::default();
+        }
     }
 
     /// Copies the logs that have lost their names. Returns true if the directory then has all of every log.
@@ -200,7 +220,7 @@ impl Logs {
                 is_complete = false;
             }
         }
-        is_complete
+        is_complete && self.check_end().is_ok()
     }
 
     /// Brings the copies up to date, as far as that is possible. Makes no first copy.

@@ -1,4 +1,4 @@
-//! Recognises a file that only grows, and notices if it was replaced or cut short.
+//! Recognises a log or a manifest, which only grow, and notices if it was replaced or cut short.
 
 use std::fs::File;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
@@ -7,6 +7,7 @@ use std::path::Path;
 use super::inspect::{lost, unreadable};
 use crate::engine::Error;
 use crate::engine::checksum::crc32;
+use crate::engine::wal::tail::Tail;
 
 /// Bytes at the end of a file by which it is recognised.
 const SAMPLE_BYTES: u64 = 1 << 10;
@@ -21,6 +22,8 @@ pub(super) struct Seen {
     /// Checksum of the last bytes. RocksDB writes on at its old offset, so a file that was cut short soon has its
     /// length again, with zeros in the place of what is lost.
     end: u32,
+    /// If the cut was in bytes that were not seen yet, only their records show those zeros.
+    pub(super) tail: Tail,
 }
 
 /// Returns the bytes before the offset `end`.
@@ -41,19 +44,21 @@ impl Seen {
     /// Returns `None` unless the open file continues what was seen `before`.
     pub(super) fn continuing(file: &File, before: Option<Self>) -> std::io::Result<Option<Self>> {
         let found = file.metadata()?;
-        let now = Self {
-            inode: found.ino(),
-            bytes: found.len(),
-            end: crc32(&sample(file, found.len())?),
-        };
+        let (inode, bytes) = (found.ino(), found.len());
 
         let was_emptied =
-            now.bytes >= HEAD_BYTES && sample(file, HEAD_BYTES)?.iter().all(|&byte| byte == 0);
+            bytes >= HEAD_BYTES && sample(file, HEAD_BYTES)?.iter().all(|&byte| byte == 0);
         let continues = match before {
-            Some(before) if before.inode != now.inode || before.bytes > now.bytes => false,
+            Some(before) if before.inode != inode || before.bytes > bytes => false,
             Some(before) => crc32(&sample(file, before.bytes)?) == before.end,
             None => true,
         };
-        Ok((continues && !was_emptied).then_some(now))
+        if was_emptied || !continues {
+            return Ok(None);
+        }
+
+        let end = crc32(&sample(file, bytes)?);
+        let tail = before.map(|before| before.tail).unwrap_or_default().follow(file, bytes)?;
+        Ok(tail.map(|tail| Self { inode, bytes, end, tail }))
     }
 }

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
+use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
 use rowlock_proto::ShardId;
@@ -325,6 +326,74 @@ fn p3_log_and_mark_that_are_deleted_or_cut_under_a_running_store_are_saved_from_
         assert!(!read_image(data.path())[MARK].is_empty());
         assert_eq!(indexes(open(data.path()).unwrap()), Vec::from_iter(0..=STORY));
     }
+}
+
+fn newest_log(data: &Path) -> (fs::File, Vec<u8>) {
+    let (name, bytes) =
+        read_image(data).into_iter().rfind(|(name, _)| name.ends_with(".log")).unwrap();
+    (fs::File::options().write(true).open(data.join(name)).unwrap(), bytes)
+}
+
+fn indexes_after_restart(replica: Replica, data: &Path) -> Vec<u64> {
+    replica.store.close().unwrap();
+    drop(replica);
+    indexes(open(data).unwrap())
+}
+
+#[test]
+fn p3_log_that_loses_only_its_latest_writes_is_saved_from_memory() {
+    // At the start of a record, in its head, and in its payload.
+    for kept_bytes in [0, 3, 10] {
+        for later_entries in [0, 1] {
+            let data = TempDir::new().unwrap();
+            let (mut replica, _) = live(data.path(), false);
+            replica.store.engine().secure_mark().unwrap();
+            let (log, seen) = newest_log(data.path());
+
+            acknowledge(&mut replica, STORY..STORY + 5);
+            log.set_len(seen.len() as u64 + kept_bytes).unwrap();
+            let end = STORY + 5 + later_entries;
+            acknowledge(&mut replica, STORY + 5..end);
+
+            assert_eq!(indexes_after_restart(replica, data.path()), Vec::from_iter(0..end));
+        }
+    }
+}
+
+#[test]
+fn p3_log_in_which_the_file_check_finds_damage_is_saved_from_memory() {
+    let data = TempDir::new().unwrap();
+    let (mut replica, _) = live(data.path(), false);
+    acknowledge(&mut replica, STORY..STORY + 20);
+    replica.store.engine().secure_mark().unwrap();
+
+    let (log, bytes) = newest_log(data.path());
+    log.write_all_at(&[bytes[10] ^ 1], 10).unwrap();
+    let checked = replica.store.engine().check_files(&mut |_| ControlFlow::Continue(()));
+    assert!(checked.unwrap_err().is_unreadable());
+
+    assert_eq!(indexes_after_restart(replica, data.path()), Vec::from_iter(0..STORY + 20));
+}
+
+#[test]
+fn sound_log_is_not_flushed_wherever_its_blocks_divide_a_batch() {
+    const BLOCK_BYTES: usize = 32 << 10;
+    let data = TempDir::new().unwrap();
+    let mut replica = open(data.path()).unwrap();
+    let (log, _) = newest_log(data.path());
+
+    // Each filler ends one byte further from the end of its block.
+    for (index, distance) in (0..).zip(30..80) {
+        let used = usize::try_from(log.metadata().unwrap().len()).unwrap() % BLOCK_BYTES;
+        let mut filler = Batch::default();
+        filler.put(Space::Log, &keys::log(NO_GROUP, 0), &vec![0; BLOCK_BYTES - used - distance]);
+        replica.store.engine().write(&filler).unwrap();
+
+        acknowledge(&mut replica, index..index + 1);
+        replica.store.engine().secure_mark().unwrap();
+    }
+
+    assert!(!read_image(data.path()).keys().any(|name| name.ends_with(".sst")));
 }
 
 #[test]
