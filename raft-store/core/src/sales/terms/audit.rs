@@ -1,5 +1,7 @@
 //! Checks the invariants of an event's terms.
 
+use std::collections::BTreeMap;
+
 use rowlock_types::BookingTerms;
 
 use crate::events::event::Event;
@@ -38,7 +40,7 @@ pub(crate) fn audit_terms(event: &Event, found: &mut Vec<String>) {
             found.push(format!("{}: access code {no} is used {count} times", event.id));
         }
     }
-    for (&no, &count) in &used.places {
+    for (no, count) in without_season_tickets(event, &used.places) {
         if terms.channel(no).is_none_or(|channel| over(channel.places_max, count)) {
             found.push(format!("{}: channel {no} exceeds its limit with {count} places", event.id));
         }
@@ -60,4 +62,17 @@ pub(crate) fn audit_terms(event: &Event, found: &mut Vec<String>) {
             ));
         }
     }
+}
+
+/// Takes season tickets out of the channels' counts of places, since a renewal may exceed its channel's limit.
+fn without_season_tickets(event: &Event, places: &BTreeMap<u8, u32>) -> BTreeMap<u8, u32> {
+    let mut limited = places.clone();
+    for booking in
+        event.bookings().iter().filter(|it| it.season().is_some() && it.state().owns_seats())
+    {
+        if let Some(count) = limited.get_mut(&booking.terms.channel) {
+            *count = count.saturating_sub(booking.places().count());
+        }
+    }
+    limited
 }
