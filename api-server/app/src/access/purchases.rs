@@ -104,11 +104,25 @@ pub(super) async fn read_member(
 
 /// Returns true if only the desk can hand out the buyer's tickets of an order, so that its sellers stand for the buyer.
 pub(crate) async fn is_served_by_desk(app: &App, order: &StoredOrder) -> Result<bool, Error> {
+    let has_customer = Owner::of(order).customer().is_some();
+    // Most orders are decided here, without reading their purchase.
+    if !has_customer || buyer_email(order).is_some() {
+        return Ok(!has_customer);
+    }
+    is_purchase_served_by_desk(app, &of(app, order.clone()).await?).await
+}
+
+/// Like [`is_served_by_desk`], for the named order of a purchase that was read already.
+pub(crate) async fn is_purchase_served_by_desk(
+    app: &App,
+    purchase: &Purchase,
+) -> Result<bool, Error> {
+    let order = purchase.named();
     let Some(customer) = Owner::of(order).customer() else { return Ok(true) };
     if buyer_email(order).is_some() {
         return Ok(false);
     }
-    if of(app, order.clone()).await?.is_served_by_desk() {
+    if purchase.is_served_by_desk() {
         return Ok(true);
     }
 

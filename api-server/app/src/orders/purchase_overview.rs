@@ -53,6 +53,6 @@ pub async fn read(call: &Call, access: OrderAccess) -> Result<Answered<Overview>
     dates.sort_by_key(|date| date.event.spec.date_ms);
 
     let is_divided = is_staff && purchase.is_divided();
-    let is_served_by_desk = Box::pin(purchases::is_served_by_desk(app, purchase.named())).await?;
+    let is_served_by_desk = Box::pin(purchases::is_purchase_served_by_desk(app, &purchase)).await?;
     Ok(Answered { value: Overview { dates, is_divided, is_served_by_desk }, at })
 }
