@@ -399,6 +399,7 @@ impl Archiver {
             let (segment, stored) =
                 self.progress(shard, |it| Segment::encode(&it.pending.part, &self.recipients))?;
             self.files.put(&segment.path(), stored).await?;
+            self.health.written.borrow_mut().push(segment);
         }
         self.progress(shard, |it| {
             if is_due {

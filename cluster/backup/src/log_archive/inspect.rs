@@ -3,10 +3,11 @@
 //! The code handles these failures:
 //! - A person or a lifecycle rule deletes a backup, or one of its files: an earlier backup counts, if there is one.
 //! - Segments are deleted, even the last ones with `covered`: the archiver knows how far it has written.
+//! - A segment is cut short: the archiver knows the size that it wrote or listed. Anybody recognises an empty one.
 //! - A file has its size but other bytes: only a verification sees that, and passes the name in.
 //! - Another process prunes or merges meanwhile: a fault counts only if a second look finds one too.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 
@@ -17,7 +18,7 @@ use rowlock_location::{Location, Retry};
 use rowlock_proto::v1;
 
 use super::recipients::ArchiveRecipients;
-use super::{Archive, IDLE_INTERVAL_MS, Segment};
+use super::{Archive, IDLE_INTERVAL_MS, MAGIC, Segment};
 use crate::catalog::{self, Catalog};
 use crate::lineage::{Purpose, member};
 use crate::time;
@@ -29,6 +30,30 @@ pub type Names = BTreeSet<String>;
 
 pub fn name_of(archive: &Archive, segment: &Segment) -> String {
     format!("{}/{}", archive.files, segment.path())
+}
+
+/// Facts about an archive that its listing does not show. Only its archiver has any.
+#[derive(Debug, Default)]
+pub struct Known {
+    /// The last index of each shard that was archived before the inspection.
+    pub stored: Vec<u64>,
+    /// The files that a verification found damaged.
+    pub damaged: Names,
+    /// The largest size that each segment has had, by its hash. Inspections keep only those that they list.
+    pub sizes: BTreeMap<[u8; 16], u64>,
+}
+
+impl Known {
+    fn note_sizes(&mut self, archive: &Archive) {
+        let largest = |it: &Segment| it.bytes.max(self.sizes.get(&it.hash).copied().unwrap_or(0));
+        self.sizes = archive.all().map(|segment| (segment.hash, largest(segment))).collect();
+    }
+
+    fn is_damaged(&self, archive: &Archive, segment: &Segment) -> bool {
+        let has_no_entry = segment.bytes <= MAGIC.len() as u64;
+        let has_shrunk = self.sizes.get(&segment.hash).is_some_and(|&bytes| segment.bytes < bytes);
+        has_no_entry || has_shrunk || self.damaged.contains(&name_of(archive, segment))
+    }
 }
 
 /// Reason why a restore would not reach the present. A new backup mends each.
@@ -67,24 +92,15 @@ pub struct Inspection {
 }
 
 impl Inspection {
-    /// `stored` has the last index of each shard that was archived before the call, as far as the caller knows.
-    pub async fn of(
-        location: &Location,
-        history: &str,
-        stored: &[u64],
-        damaged: &Names,
-    ) -> anyhow::Result<Self> {
-        let look = || Box::pin(Self::look(location, history, stored, damaged));
-        let first = look().await?;
-        if first.fault.is_none() { Ok(first) } else { look().await }
+    pub async fn of(location: &Location, history: &str, known: &mut Known) -> anyhow::Result<Self> {
+        let first = Box::pin(Self::look(location, history, known)).await?;
+        if first.fault.is_none() {
+            return Ok(first);
+        }
+        Box::pin(Self::look(location, history, known)).await
     }
 
-    async fn look(
-        location: &Location,
-        history: &str,
-        stored: &[u64],
-        damaged: &Names,
-    ) -> anyhow::Result<Self> {
+    async fn look(location: &Location, history: &str, known: &mut Known) -> anyhow::Result<Self> {
         let catalog = Catalog::of_backups(location).await?;
         let mut found = Self {
             backups: catalog
@@ -96,10 +112,10 @@ impl Inspection {
             ..Self::default()
         };
         for backup in catalog.bases(history).rev() {
-            if !damaged.contains(&backup.name) && backup.lacking_file().await?.is_none() {
+            if !known.damaged.contains(&backup.name) && backup.lacking_file().await?.is_none() {
                 found.indexes = backup.manifest.shards.iter().map(|it| it.index).collect();
                 let archive = Archive::read_from(location, history, &found.indexes).await?;
-                found.follow(&archive, time::to_ms(backup.manifest.began), stored, damaged);
+                found.follow(&archive, time::to_ms(backup.manifest.began), known);
 
                 let recipients = ArchiveRecipients::read(&archive.files).await?;
                 found.has_new_recipients = recipients.have_changed_since(&backup.manifest);
@@ -108,22 +124,26 @@ impl Inspection {
             }
             found.fault.get_or_insert_with(|| Fault::Damaged(backup.name.clone()));
         }
+
+        known.sizes.clear();
         found.fault.get_or_insert(Fault::NoBackup);
         Ok(found)
     }
 
     /// Follows each shard's log from the backup on.
-    pub fn follow(&mut self, archive: &Archive, began_ms: u64, stored: &[u64], damaged: &Names) {
+    pub fn follow(&mut self, archive: &Archive, began_ms: u64, known: &mut Known) {
+        known.note_sizes(archive);
+
         (self.until_ms, self.is_continuous) = (u64::MAX, true);
         self.has_archive = !archive.covered.is_empty();
         for (shard, &index) in (0..).zip(&self.indexes) {
             let chain = archive.chain(shard, index);
             self.replays_log |= !chain.segments.is_empty();
-            let damage =
-                chain.segments.iter().position(|it| damaged.contains(&name_of(archive, it)));
+            let damage = chain.segments.iter().position(|it| known.is_damaged(archive, it));
             let before = |at: usize| chain.segments[..at].last().map_or(0, |it| it.until_ms);
             self.until_ms = self.until_ms.min(damage.map_or(chain.until_ms, before).max(began_ms));
-            let is_short = stored.get(shard as usize).is_some_and(|&stored| chain.last < stored);
+            let is_short =
+                known.stored.get(shard as usize).is_some_and(|&stored| chain.last < stored);
             if damage.is_some() || chain.gap.is_some() || is_short {
                 self.is_continuous = false;
                 self.fault.get_or_insert(Fault::Gap(shard));
@@ -137,7 +157,7 @@ pub async fn restorable(place: &Path, map: &v1::ClusterMap) -> anyhow::Result<Re
     let location = Location::open_with(place, Retry::BRIEF)?;
     let look = Box::pin(async {
         let (catalog, history) = member::identify(&location, map, Purpose::Archive).await?;
-        let found = Inspection::of(&location, &history.name, &[], &Names::new()).await?;
+        let found = Inspection::of(&location, &history.name, &mut Known::default()).await?;
         // The location need not know this history yet.
         anyhow::Ok(Inspection { is_contested: catalog.is_contested(&history), ..found })
     });

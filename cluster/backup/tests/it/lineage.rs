@@ -11,7 +11,7 @@ use rowlock_cluster_backup::lineage::records::{self, Restore};
 use rowlock_cluster_backup::lineage::{
     History, Identity, Origin, State, Stores, discard, succession,
 };
-use rowlock_cluster_backup::log_archive::inspect::{Inspection, Names};
+use rowlock_cluster_backup::log_archive::inspect::{Inspection, Known};
 use rowlock_cluster_backup::log_archive::{Archive, Covered, FOLDER, Segment};
 use rowlock_cluster_backup::prune::{Deletions, Policy};
 use rowlock_cluster_backup::switch::{End, Seal, Successor, Switch};
@@ -209,7 +209,7 @@ impl World {
     /// Returns true if the cluster's backup service would report a fault of its history.
     async fn is_contested(&self, cluster: &Cluster) -> bool {
         let name = self.history(cluster).await.name;
-        Inspection::of(&self.location, &name, &[], &Names::new()).await.unwrap().is_contested
+        Inspection::of(&self.location, &name, &mut Known::default()).await.unwrap().is_contested
     }
 
     async fn states(&self) -> Vec<State> {

@@ -11,7 +11,8 @@ use tokio::sync::{Mutex, Notify};
 use tokio::time::sleep;
 
 use super::Archiver;
-use crate::log_archive::inspect::{Fault, Inspection, Names};
+use crate::log_archive::Segment;
+use crate::log_archive::inspect::{Fault, Inspection, Known, Names};
 use crate::log_archive::recipients::ArchiveRecipients;
 
 const DIRECTORY_PAUSE: Duration = Duration::from_secs(2);
@@ -25,8 +26,10 @@ const PAUSE_MAX: Duration = Duration::from_mins(2);
 pub(super) struct Health {
     last: RefCell<Inspection>,
     /// Held during an inspection, so that an earlier one can't replace a later one.
-    turn: Mutex<()>,
+    known: Mutex<Known>,
     damaged: RefCell<Names>,
+    /// The segments that were stored since the last inspection began.
+    pub(super) written: RefCell<Vec<Segment>>,
     /// Each with true if it is failing.
     tasks: RefCell<BTreeMap<&'static str, bool>>,
     /// Notified when the nodes should get a report early.
@@ -52,12 +55,15 @@ impl Archiver {
 
     /// Looks at the location now.
     pub(crate) async fn inspect(&self) -> anyhow::Result<Inspection> {
-        let _turn = self.health.turn.lock().await;
+        let mut known = self.health.known.lock().await;
         // Another archiver may have recorded other keys meanwhile.
         ArchiveRecipients::record(&self.files, self.recipients.names(), Timestamp::now()).await?;
 
-        let (stored, damaged) = (self.stored(), self.health.damaged.borrow().clone());
-        let found = Inspection::of(&self.location, self.history(), &stored, &damaged).await?;
+        known.stored = self.stored();
+        known.damaged = self.health.damaged.borrow().clone();
+        known.sizes.extend(self.health.written.take().iter().map(|it| (it.hash, it.bytes)));
+
+        let found = Inspection::of(&self.location, self.history(), &mut known).await?;
         if let Some(&(_, began)) = found.backups.last() {
             self.record_after_backup(began);
         }
