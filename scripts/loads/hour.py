@@ -1,22 +1,27 @@
 """Paid bookings at a fixed rate. Each period is one run of `rowctl workload purchase`, on the same servers."""
 
+import contextlib
 import statistics
 import sys
 import time
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 from compat.errors import Failure
 from compat.playground import Playground
-from compat.timing import TIMEOUT
+from compat.timing import TIMEOUT, wait_for
 from compat.values import JsonObject
 
+from loads import provider
 from loads.report import Report
-from loads.servers import Site, load, memory_mib, open_files
+from loads.servers import NODES, Site, load, memory_mib, open_files, restarted
 
 PERIODS_MIN = 3
 SAMPLE_INTERVAL_SECONDS = 1
 # A period that is slower than this did not sell at the rate.
 RATE_SHARE_MIN = 0.95
+# The default caches would still be filling after an hour, which can't be told from a leak.
+SMALL_CACHES = {"--event-cache-mib": 32, "--user-cache-mib": 16}
 
 
 @dataclass(frozen=True)
@@ -68,11 +73,26 @@ def sell(site: Site, playground: Playground, report: Report, seconds: int, rate:
     }
 
 
+@contextlib.contextmanager
+def shop(site: Site) -> Iterator[Playground]:
+    """Runs servers in which nothing is meant to grow after the first minutes."""
+    with site.running("--smtp-port", site.smtp_port) as playground, contextlib.ExitStack() as servers:
+
+        def is_healthy() -> bool:
+            return site.programs.attempt("rowctl", "status", "--data", playground.folder).returncode == 0
+
+        for node in range(1, NODES + 1):
+            servers.enter_context(restarted(playground, f"node-{node}", SMALL_CACHES))
+            wait_for(f"node {node}", is_healthy)
+        servers.enter_context(provider.used_by(playground))
+        yield playground
+
+
 def measure(site: Site, report: Report, periods: int, seconds: int, rate: int) -> None:
     rows = report.tables["periods"] = []
     report.details["purchases"] = []
 
-    with site.running("--smtp-port", site.smtp_port) as playground:
+    with shop(site) as playground:
         for number in range(1, periods + 1):
             rows.append({"period": number, **sell(site, playground, report, seconds, rate)})
             print("hour:", ", ".join(f"{name} {value}" for name, value in rows[-1].items()), file=sys.stderr)

@@ -6,7 +6,7 @@ import os
 import signal
 import subprocess
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -39,6 +39,28 @@ class Site:
             Playground(self.programs, ports, Path(folder) / "data").running(*flags) as playground,
         ):
             yield playground
+
+
+@contextlib.contextmanager
+def restarted(playground: Playground, name: str, flags: Mapping[str, object]) -> Iterator[None]:
+    """Runs one of a playground's servers with flags that `rowctl playground` can't set, until the block ends."""
+    old_pid = playground.pids()[name]
+    program, *arguments = Path(f"/proc/{old_pid}/cmdline").read_text().removesuffix("\0").split("\0")
+    for flag, value in flags.items():
+        if flag in arguments:
+            arguments[arguments.index(flag) + 1] = str(value)
+        else:
+            arguments += [flag, str(value)]
+
+    playground.kill([name], signal.SIGTERM)
+    log = playground.folder / f"{name}-restarted.log"
+    with playground.programs.serving(Path(program).name, *arguments, log=log, variables={}) as server:
+        # Workloads find the servers in this file.
+        state_file = playground.folder / "playground.json"
+        state = json.loads(state_file.read_text())
+        next(it for it in state["nodes"] + state["apis"] if it["pid"] == old_pid)["pid"] = server.pid
+        state_file.write_text(json.dumps(state))
+        yield
 
 
 @dataclass(frozen=True)
