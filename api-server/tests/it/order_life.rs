@@ -3,10 +3,12 @@
 //! `HISTORIES` sets the number of histories, and `FIRST_SEED` the first seed. A failure prints its seed and requests.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use api_testing::order_model::{Stop, Theatre};
+use tokio::time::Instant;
 
-use crate::support::order_model::{Doctored, InProcess};
+use crate::support::order_model::{Doctored, Faults, InProcess};
 
 const HISTORIES: u64 = 24;
 /// A server is reused, since it costs more than a history. It is replaced before its reports get slow.
@@ -58,6 +60,27 @@ async fn p4_all_views_of_an_order_agree_after_each_step() {
 #[tokio::test]
 async fn receipts_that_are_first_requested_at_the_end_agree_too() {
     run(variable("HISTORIES", HISTORIES / 4), true).await;
+}
+
+/// The times are from a run of real faults, in which API servers were killed faster than their leases expired.
+#[tokio::test(start_paused = true)]
+async fn model_counts_the_time_for_a_refund_from_the_last_fault() {
+    for (resumed_after_s, is_in_time) in [(40, true), (130, false)] {
+        let end = Instant::now() + Duration::from_secs(114);
+        let refunds_resume = end + Duration::from_secs(resumed_after_s);
+        let mut servers = InProcess::new(None);
+        servers.faults = Some(Faults { end, lag_max: Duration::from_secs(120), refunds_resume });
+        let theatre = Theatre::open(&servers, "example.com").await.unwrap();
+
+        // The clock advances only in a history that waits for a refund.
+        let mut stop = None;
+        for seed in (0..HISTORIES).take_while(|_| Instant::now() < end) {
+            stop = stop.or(theatre.run(seed, false).await.stop);
+        }
+
+        assert!(Instant::now() >= end, "no history waited for a refund");
+        assert_eq!(stop.is_none(), is_in_time, "{stop:?}");
+    }
 }
 
 #[tokio::test]

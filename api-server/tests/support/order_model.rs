@@ -15,6 +15,7 @@ use futures_util::future::{BoxFuture, LocalBoxFuture};
 use rowlock_client::consume::Handle as _;
 use rowlock_client::types::{BookingId, ShardId, UserId};
 use serde_json::Value;
+use tokio::time::Instant;
 
 use crate::harness::Server;
 
@@ -37,7 +38,17 @@ pub(crate) enum Doctored {
     RefundsUnpaid,
 }
 
+/// Faults that hold up the refunds which are paid in the background.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Faults {
+    pub(crate) end: Instant,
+    /// The time after their end within which refunds are promised.
+    pub(crate) lag_max: Duration,
+    pub(crate) refunds_resume: Instant,
+}
+
 pub(crate) struct InProcess {
+    pub(crate) faults: Option<Faults>,
     pub(crate) server: Server,
     inbox: Arc<Inbox>,
     email_permits: u32,
@@ -51,7 +62,14 @@ impl InProcess {
         let inbox = Arc::new(Inbox::default());
         let server = Server::with(|it| it.mailer = Arc::<Inbox>::clone(&inbox)).without_search();
         let email_permits = server.app.email_permits.available_permits().try_into().unwrap();
-        Self { server, inbox, email_permits, emailed_revision: Cell::new(0), doctored }
+        Self {
+            faults: None,
+            server,
+            inbox,
+            email_permits,
+            emailed_revision: Cell::new(0),
+            doctored,
+        }
     }
 }
 
@@ -80,6 +98,10 @@ impl Servers for InProcess {
 
     fn reconcile<'a>(&'a self, orders: &'a [BookingId]) -> LocalBoxFuture<'a, ()> {
         Box::pin(async move {
+            if self.faults.is_some_and(|faults| Instant::now() < faults.refunds_resume) {
+                return;
+            }
+
             for &id in orders {
                 let paying =
                     reconcile_booking(&self.server.app, id, |_| panic!("a payment is open"));
@@ -89,7 +111,7 @@ impl Servers for InProcess {
     }
 
     fn take_emails(&self) -> LocalBoxFuture<'_, Vec<Email>> {
-        let Self { server, inbox, email_permits, emailed_revision, doctored } = self;
+        let Self { server, inbox, email_permits, emailed_revision, doctored, .. } = self;
         Box::pin(async move {
             let changes = server.cluster.changes(emailed_revision.get()).await;
             emailed_revision.set(changes.last().map_or(emailed_revision.get(), |it| it.revision));
@@ -125,7 +147,10 @@ impl Servers for InProcess {
     }
 
     fn lag_max(&self) -> Duration {
-        Duration::from_nanos(self.doctored.is_some().into())
+        match self.faults {
+            Some(faults) => faults.end.saturating_duration_since(Instant::now()) + faults.lag_max,
+            None => Duration::from_nanos(self.doctored.is_some().into()),
+        }
     }
 
     fn is_over(&self) -> bool {

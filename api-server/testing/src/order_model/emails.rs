@@ -11,11 +11,11 @@ use api_app::auth::orders::booking_of_token;
 use api_base::email::Email;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use tokio::time::Instant;
 
-use super::history::{History, keep_waiting, printed_cents};
+use super::history::{History, printed_cents};
 use super::model::{Holder, ModelOrder, Ticket};
 use super::tickets::PICTURE;
+use super::wait::Wait;
 use super::{Loss, Stop};
 
 /// Routes whose emails don't come from the feed, and the wait for those.
@@ -55,17 +55,17 @@ impl History<'_> {
     /// Waits until each holder has a way to see their tickets.
     pub(super) async fn await_links(&mut self) -> Result<(), Stop> {
         self.receive().await;
-        let since = Instant::now();
+        let wait = self.theatre.begin_wait();
         while let Some(missing) = self.missing_link().await {
-            self.await_email(since, missing).await?;
+            self.await_email(wait, missing).await?;
         }
         Ok(())
     }
 
     pub(super) async fn check_emails(&mut self) -> Result<(), Stop> {
-        let since = Instant::now();
+        let wait = self.theatre.begin_wait();
         while let Some(missing) = self.missing_email() {
-            self.await_email(since, missing).await?;
+            self.await_email(wait, missing).await?;
         }
         self.emails.iter().for_each(|email| self.check_recipient(email));
         if self.theatre.has_faults() {
@@ -83,13 +83,12 @@ impl History<'_> {
     }
 
     /// Waits for any further email. `missing` is the message if none comes.
-    async fn await_email(&mut self, since: Instant, missing: String) -> Result<(), Stop> {
+    async fn await_email(&mut self, wait: Wait, missing: String) -> Result<(), Stop> {
         let may_be_lost = self.theatre.has_faults()
             && self.accepted.last().is_some_and(|it| SENT_BY_REQUEST.contains(&it.route));
-        let lag_max = self.theatre.servers.lag_max();
-        let limit = if may_be_lost { lag_max.min(SENT_BY_REQUEST_MAX) } else { lag_max };
+        let wait = if may_be_lost { wait.at_most(SENT_BY_REQUEST_MAX) } else { wait };
         let received = self.emails.len();
-        while keep_waiting(since, limit).await {
+        while wait.pause().await {
             self.receive().await;
             if self.emails.len() > received {
                 return Ok(());

@@ -1,14 +1,12 @@
 //! The state of one history: its model, its random numbers, and the requests so far.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use api_base::email::Email;
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt as _, SeedableRng as _};
 use rowlock_client::types::BookingId;
 use serde_json::{Value, json};
-use tokio::time::Instant;
 
 use super::model::{Date, Holder, ModelOrder, Origin};
 use super::theatre::Theatre;
@@ -184,14 +182,14 @@ impl<'a> History<'a> {
     }
 
     pub(super) async fn staff(&mut self, route: &'static str, ids: &str, body: Value) -> Reply {
-        let since = Instant::now();
+        let wait = self.theatre.begin_wait();
         loop {
             let reply = self.ask(&self.theatre.staff, route, ids, body.clone()).await;
             // A change of a run answers 200 although a date's shard was unavailable, and its caller sends it again.
             let is_unsettled = |date: &Value| date["problem"]["status"].as_u64() >= Some(500);
             let has_unsettled =
                 route.contains("/dates") && reply.list("/dates").iter().any(is_unsettled);
-            if !has_unsettled || !keep_waiting(since, self.theatre.servers.lag_max()).await {
+            if !has_unsettled || !wait.pause().await {
                 return reply;
             }
         }
@@ -200,14 +198,4 @@ impl<'a> History<'a> {
     pub(super) fn order_ids(&self) -> Vec<BookingId> {
         self.orders.iter().map(|it| it.id.parse().unwrap()).collect()
     }
-}
-
-/// Pauses a wait that began at `since`, longer as it goes on. Returns false instead if it has lasted for `limit`.
-pub(super) async fn keep_waiting(since: Instant, limit: Duration) -> bool {
-    let has_time = since.elapsed() < limit;
-    if has_time {
-        let pause = (since.elapsed() / 4).clamp(Duration::from_millis(50), Duration::from_secs(1));
-        tokio::time::sleep(pause).await;
-    }
-    has_time
 }

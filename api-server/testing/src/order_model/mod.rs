@@ -7,6 +7,7 @@
 //! tickets.rs  compares the API, the order page, the door list and the door's answer
 //! emails.rs   waits for the emails that a step owes, follows their links, and checks their recipients
 //! money.rs    compares the API, receipts with tax, both reports and the provider's ledger
+//! wait.rs     limits the wait for refunds and emails
 //! ```
 //!
 //! The API server's tests run them in one process, and the fault suite on real servers. A difference is a panic, which
@@ -20,6 +21,7 @@ mod start;
 mod steps;
 mod theatre;
 mod tickets;
+mod wait;
 
 use std::panic::AssertUnwindSafe;
 

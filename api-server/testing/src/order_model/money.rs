@@ -1,9 +1,8 @@
 //! Compares every account of the money with the model.
 
 use serde_json::Value;
-use tokio::time::Instant;
 
-use super::history::{History, cents, items, keep_waiting, printed_cents};
+use super::history::{History, cents, items, printed_cents};
 use super::model::{ModelOrder, Origin, Sale, Tax};
 use crate::pdf;
 
@@ -57,14 +56,15 @@ impl History<'_> {
 
     /// Waits for the refunds that follow a step in the background. If time runs out, the checks name the difference.
     pub(super) async fn await_refunds(&mut self) {
-        let (theatre, since) = (self.theatre, Instant::now());
+        let theatre = self.theatre;
+        let wait = theatre.begin_wait();
         loop {
             if self.origin == Origin::Shop {
                 self.pay_refunds_of_shop().await;
             }
             theatre.servers.reconcile(&self.order_ids()).await;
             let is_due = theatre.has_faults() && self.is_refund_due().await;
-            if !is_due || !keep_waiting(since, theatre.servers.lag_max()).await {
+            if !is_due || !wait.pause().await {
                 return;
             }
         }

@@ -11,6 +11,7 @@ use rowlock_client::subject;
 use rowlock_client::types::{BookingId, UserId};
 use serde_json::{Value, json};
 
+use super::wait::Wait;
 use super::{Stop, catch};
 use crate::bodies::venue_with_floor;
 use crate::transcript::{Call, Reply};
@@ -109,6 +110,10 @@ impl<'a> Theatre<'a> {
 
     pub(super) fn has_faults(&self) -> bool {
         !self.servers.lag_max().is_zero()
+    }
+
+    pub(super) fn begin_wait(&self) -> Wait {
+        Wait::begin(self.servers.lag_max())
     }
 
     pub(super) async fn send_call(&self, call: Call) -> Reply {
