@@ -53,7 +53,7 @@ pub struct Dates {
     to_ms: u64,
     from_is_day: bool,
     to_is_day: bool,
-    /// True if the search has no `date_from`. An event that has started then matches until it is over.
+    /// True if an event that began before `from_ms` matches too, unless it was over by then.
     includes_running: bool,
 }
 
@@ -61,9 +61,15 @@ impl Dates {
     /// Returns the ranges of a segment's documents that may match the dates. Each range comes with a flag that is true
     /// if its documents still have to be checked one by one.
     pub(crate) fn ranges(&self, columns: &Columns) -> [(Range<usize>, bool); 2] {
-        let begun =
+        let (dated, needs_check) = self.range(columns);
+        let mut begun =
             if self.includes_running { columns.range_running_at(self.from_ms) } else { 0..0 };
-        [self.range(columns), (begun, true)]
+
+        // The range of a day begins earlier for the time zones' sake, and no document may be in both ranges.
+        if self.from_is_day {
+            begun = begun.start.min(dated.start)..begun.end.min(dated.start);
+        }
+        [(dated, needs_check), (begun, true)]
     }
 
     fn range(&self, columns: &Columns) -> (Range<usize>, bool) {
@@ -173,7 +179,7 @@ fn parse_dates(query: &Query, usual_from_ms: u64) -> Result<Dates, Problem> {
     }
     let is_day = |name: &str| query.get(name).is_some_and(time::is_day);
     let (from_is_day, to_is_day) = (is_day("date_from"), is_day("date_to"));
-    let includes_running = from_ms.is_none();
+    let includes_running = query.flag("running")? || from_ms.is_none();
     let from_ms = from_ms.unwrap_or(usual_from_ms);
     Ok(Dates { from_ms, to_ms, from_is_day, to_is_day, includes_running })
 }

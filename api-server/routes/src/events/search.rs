@@ -176,6 +176,7 @@ impl FacetsView {
         ("city" = Option<String>, Query, description = "Upper case, accents and hyphens make no difference"),
         ("date_from" = Option<String>, Query, description = "A day, in the time zone of each venue, or a time. Without it only events \
             are found that are to come, or have begun and are not over"),
+        ("running" = Option<bool>, Query, description = "Also find events that began before `date_from`, and were not over by then"),
         ("date_to" = Option<String>, Query, description = "A day, which is included, or a time"),
         ("category" = Option<String>, Query, description = "Upper case, accents and hyphens make no difference"),
         ("organisationId" = Option<String>, Query, description = "Only the events of this organisation"),

@@ -76,7 +76,7 @@ impl NewBuyer {
 ///
 /// Applies to guest bookings and to bookings sold at the desk or by telephone. The buyer's details are visible only to
 /// the event's sellers and the buyer, are not part of the audit trail, and can be deleted. If an email address is added
-/// after the sale, the tickets are sent to it. If it replaces another, or that of the buyer's account, the unused tickets
+/// after the sale, the tickets are sent to it. If it replaces another, or an account's unverified one, the unused tickets
 /// get new codes, and the link in earlier emails stops working. An address that is removed from the booking is told so.
 /// The other bookings of the purchase change too, if they have the same buyer. If a further date of an unpaid renewal has no
 /// buyer, the booking of its first date is changed and returned.

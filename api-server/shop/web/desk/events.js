@@ -12,7 +12,7 @@ const HALF_A_DAY_MS = 12 * 60 * 60 * 1000;
 export default async function events({ query, me }) {
   const past = query.get("when") === "past";
   const now = new Date(Date.now() - HALF_A_DAY_MS).toISOString();
-  const wanted = { limit: PAGE, group: "run", cursor: query.get("cursor"), ...(past ? { date_to: now } : { date_from: now }) };
+  const wanted = { limit: PAGE, group: "run", cursor: query.get("cursor"), ...(past ? { date_to: now } : { date_from: now, running: true }) };
   const { events, pagination } = await api.get("/events", wanted);
   const isEmpty = events.length === 0 && !past && !wanted.cursor;
   if (isEmpty) return firstSteps(me);

@@ -55,7 +55,7 @@ export default async function find({ query, me, signal }) {
     return el("p.waits", t("Loading"));
   }
   const since = new Date(Date.now() - SINCE_MS).toISOString();
-  const { events, pagination } = await api.get("/events", { date_from: since, limit: EVENTS_MAX });
+  const { events, pagination } = await api.get("/events", { date_from: since, running: true, limit: EVENTS_MAX });
   const mine = events.filter((event) => me.sells(event));
   const list = el("section.card.flush.rows", { hidden: true });
   const progress = el("progress", { max: mine.length, value: 0, "aria-label": t("Searching all current events") });

@@ -106,10 +106,10 @@ function why(error) {
   return error.message;
 }
 
-/** Returns events from yesterday on: a night is not over at midnight. */
+/** Returns events from yesterday on, since a night is not over at midnight, and earlier ones that lasted until then. */
 async function upcoming() {
   const from = new Date(Date.now() - DAY_MS).toISOString().slice(0, 10);
-  const { events } = await api.call("GET", `/events?date_from=${from}&limit=50`);
+  const { events } = await api.call("GET", `/events?date_from=${from}&running=true&limit=50`);
   return events.filter((event) => event.status !== "CANCELLED" && event.status !== "DRAFT");
 }
 

@@ -265,6 +265,26 @@ async fn an_event_that_has_begun_is_found_until_it_is_over() {
 }
 
 #[tokio::test]
+async fn staff_find_a_festival_once_on_each_of_its_days() {
+    let (server, _) = Server::with_venue().await;
+    let venue = server.venue_with(json!({"timeZone": "Europe/Berlin"})).await;
+    let festival = json!({"name": "Festival", "date": "2099-05-01T12:00:00Z"});
+    let event = server.event_with(&venue, festival).await;
+    http!(server, "organiser" PUT "/events/{event}/times" {"endDate": "2099-05-05T20:00:00Z"} => 200);
+    server.until_found("date_from=2099-05-05&running=true", 1).await;
+
+    for (query, count) in [
+        ("date_from=2099-05-01&running=true", 1),
+        ("date_from=2099-05-02&running=true", 1),
+        ("date_from=2099-05-04T10:00:00Z&running=true", 1),
+        ("date_from=2099-05-06&running=true", 0),
+        ("date_from=2099-05-02", 0),
+    ] {
+        http!(server, "organiser" GET "/events?{query}" => .pagination.total == count);
+    }
+}
+
+#[tokio::test]
 async fn search_availability_follows_sales() {
     let (server, event, seats) = Server::with_seats().await;
     until_availability(&server, "HIGH").await;
