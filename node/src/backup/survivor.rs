@@ -35,7 +35,7 @@ use rowlock_raft_store::engine::mark::Marking;
 use rowlock_raft_store::engine::wal;
 use rowlock_raft_store::log::history::Committed;
 use rowlock_raft_store::raft_bytes;
-use rowlock_raft_store::reserve::{Level, is_no_space};
+use rowlock_raft_store::reserve::{Level, is_lack_of_resources};
 use rowlock_raft_store::snapshot::{BackupPoint, SnapshotReader};
 use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_raft_store::store::{self, Identity, Store, Tuning};
@@ -378,7 +378,7 @@ pub(crate) fn histories_of_closed(
         for shard in shards.into_keys() {
             match copy.group(shard) {
                 Ok((store, _open_group)) => histories.extend(store.histories()),
-                Err(error) if is_no_space(error.as_ref()) => return Err(error),
+                Err(error) if is_lack_of_resources(error.as_ref()) => return Err(error),
                 Err(_) => {}
             }
         }

@@ -94,10 +94,28 @@ fn blocks_to_bytes(blocks: impl Into<u64>, block_bytes: impl Into<u64>) -> u64 {
     u64::saturating_mul(blocks.into(), block_bytes.into())
 }
 
-/// Returns true if a full disk caused the error. RocksDB reports the system's error only as text.
-pub fn is_no_space(error: &(dyn std::error::Error + 'static)) -> bool {
+/// RocksDB reports the system's error only as text.
+fn has_cause(error: &(dyn std::error::Error + 'static), text: &str) -> bool {
     let mut causes = std::iter::successors(Some(error), |error| error.source());
-    causes.any(|cause| cause.to_string().contains("No space left on device"))
+    causes.any(|cause| cause.to_string().contains(text))
+}
+
+/// Returns true if a full disk caused the error.
+pub fn is_no_space(error: &(dyn std::error::Error + 'static)) -> bool {
+    has_cause(error, "No space left on device")
+}
+
+/// Returns true if the process lacked space, descriptors, memory, threads or rights. That says nothing about a store.
+pub fn is_lack_of_resources(error: &(dyn std::error::Error + 'static)) -> bool {
+    let others = [
+        "Disk quota exceeded",
+        "Too many open files",
+        "Cannot allocate memory",
+        "Resource temporarily unavailable",
+        "Permission denied",
+        "Read-only file system",
+    ];
+    is_no_space(error) || others.iter().any(|text| has_cause(error, text))
 }
 
 /// The thread that keeps the reserve. Dropping this ends it; the reserve stays on disk.

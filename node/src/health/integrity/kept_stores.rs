@@ -22,7 +22,7 @@ use std::time::Duration;
 
 use rowlock_proto::{NodeId, ShardId};
 use rowlock_raft_store::log::history::Committed;
-use rowlock_raft_store::reserve::{Level, Volume, is_no_space};
+use rowlock_raft_store::reserve::{Level, Volume, is_lack_of_resources};
 use serde::{Deserialize, Serialize};
 
 use super::suspension::{self, Suspension};
@@ -62,7 +62,7 @@ pub struct Label {
 pub enum Comparison {
     NoForkFound,
     Forked,
-    /// The disk had no room for the copy.
+    /// The copy could not be made or read for now, for example on a full disk.
     Postponed,
 }
 
@@ -261,7 +261,7 @@ fn compare_history(kept: &Path, read: anyhow::Result<Histories>, witness: &Witne
     let dir = kept.display();
     let histories = match read {
         Ok(histories) => histories,
-        Err(error) if is_no_space(error.as_ref()) => return Comparison::Postponed,
+        Err(error) if is_lack_of_resources(error.as_ref()) => return Comparison::Postponed,
         Err(error) => {
             tracing::warn!(%dir, error = format!("{error:#}"), "a kept store is too damaged to be read");
             return Comparison::NoForkFound;

@@ -2,7 +2,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::*;
 use crate::engine::Batch;
-use crate::engine::reserve::is_no_space;
+use crate::engine::reserve::{is_lack_of_resources, is_no_space};
 use crate::engine::rocks::Recovery;
 
 const TOTAL_BYTES: u64 = 64 * MIB;
@@ -237,6 +237,17 @@ fn deleted_or_sparse_ballast_is_allocated_again() {
 fn full_disk_is_recognised_among_the_causes_of_an_error() {
     assert!(is_no_space(&crate::store::Error::Dir(Errno::ENOSPC.into())));
     assert!(!is_no_space(&crate::store::Error::Dir(Errno::EIO.into())));
+}
+
+#[test]
+fn lack_of_resources_is_told_from_damage() {
+    use Errno::*;
+    let is_lack = |errno: Errno| is_lack_of_resources(&crate::store::Error::Dir(errno.into()));
+
+    for errno in [ENOSPC, EDQUOT, EMFILE, ENFILE, ENOMEM, EAGAIN, EACCES, EROFS] {
+        assert!(is_lack(errno), "{errno}");
+    }
+    assert!(!is_lack(EIO) && !is_lack(ENOENT));
 }
 
 /// Ways in which a clean-up takes a log from a running store.
