@@ -107,9 +107,8 @@ fn check_logs(dir: &Path, pace: &mut Pace<'_>) -> Result<ControlFlow<()>, wal::E
     let unreadable = |path: &Path, source| wal::Error::Read { path: path.to_owned(), source };
     for entry in fs::read_dir(dir).map_err(|error| unreadable(dir, error))? {
         let entry = entry.map_err(|error| unreadable(dir, error))?;
-        let (name, path) = (entry.file_name(), entry.path());
-        let is_log = path.extension().is_some_and(|end| end == "log");
-        if !is_log && !name.to_string_lossy().starts_with("MANIFEST-") {
+        let path = entry.path();
+        if !wal::is_log(&path) && !wal::is_manifest(&path) {
             continue;
         }
         let file = match open_uncached(&path) {

@@ -283,6 +283,22 @@ pub fn cut_at_damage(path: &Path) -> io::Result<bool> {
     Ok(true)
 }
 
+/// Returns true if RocksDB takes the file for a write-ahead log. It ignores others, such as `rsync.log`.
+pub(crate) fn is_log(path: &Path) -> bool {
+    is_numbered(path, "", ".log")
+}
+
+#[cfg(feature = "rocksdb")]
+pub(crate) fn is_manifest(path: &Path) -> bool {
+    is_numbered(path, "MANIFEST-", "")
+}
+
+fn is_numbered(path: &Path, prefix: &str, suffix: &str) -> bool {
+    let name = path.file_name().and_then(|name| name.to_str());
+    let digits = name.and_then(|name| name.strip_prefix(prefix)?.strip_suffix(suffix));
+    digits.is_some_and(|digits| digits.parse::<u64>().is_ok())
+}
+
 /// Checks every log in `dir`, and truncates unwritten pages at their ends.
 pub fn check(dir: &Path) -> Result<(), Error> {
     let read_error = |source| Error::Read { path: dir.to_owned(), source };
@@ -294,7 +310,7 @@ pub fn check(dir: &Path) -> Result<(), Error> {
 
     for entry in entries {
         let path = entry.map_err(read_error)?.path();
-        if path.extension().is_some_and(|extension| extension == "log") {
+        if is_log(&path) {
             let log = File::open(&path);
             let log = log.map_err(|source| Error::Read { path: path.clone(), source })?;
 

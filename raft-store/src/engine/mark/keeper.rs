@@ -28,7 +28,7 @@ use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use rocksdb::DB;
 
 use super::file::{Files, MarkFile, Prefix};
-use super::inspect::{current_manifest, lost, manifest_name};
+use super::inspect::{current_manifest, manifest_name};
 use super::logs::{FreeSpace, Logs, Room};
 use super::seen::Seen;
 use super::{LostLog, Mark};
@@ -53,7 +53,11 @@ impl Manifest {
     fn look(&mut self, dir: &Path) -> Result<Prefix, Error> {
         let number = current_manifest(dir)?;
         let before = match self.0 {
-            Some((known, _)) if known > number => return Err(lost(&manifest_name(known))),
+            Some((known, seen)) if known > number => {
+                let newest = manifest_name(known);
+                Seen::look(dir, &newest, Some(seen))?;
+                return Err(Doubt::OldCurrent { newest }.into());
+            }
             Some((known, seen)) => (known == number).then_some(seen),
             None => None,
         };

@@ -14,11 +14,11 @@ use nix::errno::Errno;
 use nix::fcntl::{FallocateFlags, PosixFadviseAdvice, fallocate, posix_fadvise};
 
 use super::{Level, Limits, MIB, OPEN_BYTES, Reserve, Usage, Volume};
-use crate::engine::Engine as _;
 use crate::engine::keys::Space;
 use crate::engine::mark::LostLog;
 use crate::engine::mark::logs::Room;
 use crate::engine::rocks::{RocksEngine, Setup};
+use crate::engine::{Engine as _, wal};
 
 /// Reason why the engine can't be opened with a reserve.
 #[derive(Debug)]
@@ -223,11 +223,11 @@ impl Files {
     fn list(dir: &Path) -> io::Result<Self> {
         let mut files = Self::default();
         for entry in fs::read_dir(dir)? {
-            let name = entry?.file_name();
-            match name.to_str() {
-                Some(name) if name.ends_with(".log") => files.logs.push(dir.join(name)),
-                Some(name) if name.starts_with("MANIFEST-") => files.manifests.push(dir.join(name)),
-                Some(_) | None => {}
+            let path = entry?.path();
+            if wal::is_log(&path) {
+                files.logs.push(path);
+            } else if wal::is_manifest(&path) {
+                files.manifests.push(path);
             }
         }
 

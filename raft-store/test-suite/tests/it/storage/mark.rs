@@ -261,6 +261,34 @@ fn p3_old_copy_with_its_mark_that_is_unpacked_over_the_store_is_refused() {
 }
 
 #[test]
+fn old_copy_that_is_unpacked_over_a_running_store_is_named_as_the_cause() {
+    let data = TempDir::new().unwrap();
+    acknowledge(&mut open(data.path()).unwrap(), 0..10);
+    let older = read_image(data.path());
+    let replica = open(data.path()).unwrap();
+    let current = fs::read_to_string(data.path().join("store/CURRENT")).unwrap();
+
+    for (name, bytes) in older {
+        fs::write(data.path().join(name), bytes).unwrap();
+    }
+
+    let expected = Doubt::OldCurrent { newest: current.trim_end().to_owned() };
+    assert_eq!(replica.store.close().unwrap_err().doubt(), Some(&expected));
+}
+
+#[test]
+fn files_of_other_programs_are_no_damage() {
+    let data = TempDir::new().unwrap();
+    let (replica, _) = live(data.path(), false);
+    for name in ["store/rsync.log", "store/MANIFEST-000005.txt"] {
+        fs::write(data.path().join(name), "copied 12 files, no errors\n").unwrap();
+    }
+
+    replica.store.engine().check_files(&mut |_| ControlFlow::Continue(())).unwrap();
+    assert_eq!(indexes_after_restart(replica, data.path()), Vec::from_iter(0..STORY));
+}
+
+#[test]
 fn p3_store_without_a_mark_is_never_created_over_its_tables() {
     let data = TempDir::new().unwrap();
     drop(live(data.path(), false));
