@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use indicatif::ProgressBar;
 use rowlock_client::Client;
 use rowlock_cluster_admin as admin;
@@ -13,7 +14,7 @@ use rowlock_registry::{PublicKeys, Record, Stored};
 use tokio::time::Instant;
 
 use super::collect::{Found, Source};
-use super::set::{Folder, Set, Sets, new_addition};
+use super::set::{Folder, READS_IN_FLIGHT, Set, Sets, new_addition};
 use super::{Args, Missing, Part};
 use crate::catalog::Catalog;
 use crate::keys::Recipients;
@@ -152,7 +153,8 @@ pub async fn add(
     catalog.check_encryption(recipients)?;
     let mut folders = Folder::all(&catalog).await?;
     folders.retain(|it| it.history == history && it.began >= base.manifest.began);
-    let sets = Sets::read(folders).await?.intact;
+    let listings = stream::iter(Sets::read(folders).await?.intact).map(Set::forget_lost_files);
+    let sets: Vec<_> = listings.buffered(READS_IN_FLIGHT).try_collect().await?;
     for name in sets.iter().flat_map(|set| set.index.picture_names()) {
         found.pictures.remove(&name);
     }

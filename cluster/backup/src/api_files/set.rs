@@ -217,6 +217,18 @@ fn parse(text: &[u8], sums: &[u8]) -> Option<Index> {
 }
 
 impl Set {
+    /// Takes the keys or the pictures out of the index if their file is missing or has the wrong size.
+    pub(super) async fn forget_lost_files(mut self) -> anyhow::Result<Self> {
+        let sizes: BTreeMap<_, _> = self.folder.files.files_after(INDEX)?.try_collect().await?;
+        let is_lost = |file: &str, bytes: usize| sizes.get(file) != Some(&(bytes as u64));
+
+        self.index.secrets.take_if(|keys| is_lost(KEYS, keys.bytes));
+        if is_lost(PICTURES, self.index.pictures.iter().map(|picture| picture.bytes).sum()) {
+            self.index.pictures.clear();
+        }
+        Ok(self)
+    }
+
     /// Returns the encrypted keys; `None` if they are absent or damaged.
     pub(super) async fn secrets(&self) -> anyhow::Result<Option<Vec<u8>>> {
         let stored = self.folder.files.get(KEYS).await?;

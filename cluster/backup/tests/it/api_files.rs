@@ -210,6 +210,19 @@ async fn changes_after_a_backup_are_added_once_and_keys_are_those_of_the_restore
 }
 
 #[tokio::test]
+async fn keys_and_pictures_that_the_location_has_lost_are_saved_again_once() {
+    let site = Site::new();
+    site.backup(1).await;
+    fs::remove_file(site.file(1, set::KEYS)).unwrap();
+    fs::write(site.file(1, set::PICTURES), "").unwrap();
+
+    site.archive(2).await;
+    site.archive(3).await;
+    assert_eq!(site.additions().len(), 1);
+    assert_eq!(site.restored(None).await, "1a");
+}
+
+#[tokio::test]
 async fn pictures_of_an_unrelated_cluster_with_another_key_are_no_problem() {
     let mut site = Site::new();
     site.backup(1).await;
