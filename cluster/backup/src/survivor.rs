@@ -180,7 +180,11 @@ pub async fn create(
     let surveys: Vec<_> = survivors.iter().map(|survivor| &survivor.survey).collect();
     let (cluster, count) = cluster_of(&surveys)?;
     let catalog = match &args.lost_shards_from {
-        Some(place) => Some(Catalog::read_from(&Location::open(place)?, None).await?),
+        Some(place) => {
+            let mut catalog = Catalog::read_from(&Location::open(place)?, None).await?;
+            catalog.recover_ends(&cluster, count).await?;
+            Some(catalog)
+        }
         None => check_complete(&surveys, count).map(|()| None)?,
     };
     let each = join_all(survivors.iter().map(Survivor::stores)).await;
@@ -404,7 +408,8 @@ async fn check_location(
     survivors: &[Survivor],
     selections: &[Selection],
 ) -> anyhow::Result<()> {
-    let catalog = Box::pin(Catalog::without_segments(location)).await?;
+    let mut catalog = Box::pin(Catalog::without_segments(location)).await?;
+    catalog.recover_ends(cluster, u32::try_from(selections.len())?).await?;
     let candidates = catalog.lineage.candidates(cluster, stores);
     let Some(history) = candidates.first() else { return Ok(()) };
 

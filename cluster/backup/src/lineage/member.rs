@@ -219,7 +219,9 @@ pub(crate) async fn identify(
     purpose: Purpose,
 ) -> anyhow::Result<(Catalog, History)> {
     // The location is read first, so that its own cluster can't seem to be behind it.
-    let catalog = Box::pin(Catalog::without_segments(location)).await?;
+    let mut catalog = Box::pin(Catalog::without_segments(location)).await?;
+    catalog.recover_ends(&hex::encode(&map.cluster), u32::try_from(map.shards.len())?).await?;
+
     let is_clear = |seen: &Observed| {
         let stores = &seen.identity.stores;
         let candidates = catalog.lineage.candidates(&seen.cluster, stores);

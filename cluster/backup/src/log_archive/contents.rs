@@ -70,7 +70,7 @@ impl Archive {
         ensure!(
             hash_of(stored) == segment.hash,
             "{}/{} is damaged: its SHA-256 does not match its file name. It has entries {} to {} of shard {}, from \
-             before {}",
+             before {}. To go on without them, move the file out of the location; a restore may then need --allow-partial",
             self.files,
             segment.path(),
             segment.first,

@@ -11,6 +11,8 @@
 //! - Files disappear from the location: a regular inspection finds that, and the nodes are told.
 //! - Another cluster answers at the endpoints, or has taken over the id: the archiver stops, and mixes nothing.
 //! - The cluster has lost archived entries, and has written others in their place: likewise.
+//! - `covered` is lost, which identifies the last archived entries: the last segments stand in for it. Encrypted ones
+//!   can't, so a new backup is due.
 
 mod health;
 
@@ -118,6 +120,8 @@ pub struct Archiver {
     health: health::Health,
     /// Time up to which a restore would lack nothing of any shard but housekeeping.
     covered_ms: Cell<u64>,
+    /// True if the archive had segments but no `covered` at the start, so the log may not continue it.
+    pub(crate) has_unproven_start: bool,
 }
 
 impl Archiver {
@@ -157,7 +161,18 @@ impl Archiver {
             }
         });
         let covered_ms = archive.covered.iter().map(|it| it.until_ms).min().unwrap_or(0);
+
+        let has_unproven_start = archive.covered.is_empty() && archive.all().next().is_some();
+        if has_unproven_start {
+            tracing::warn!(
+                %location,
+                "the log archive has lost its file `covered`, and may belong to another history. Unless this is the \
+                 backup service, run `rowctl backup create`"
+            );
+        }
+
         let archiver = Self {
+            has_unproven_start,
             covered_ms: Cell::new(covered_ms),
             files: archive.files.clone(),
             shards: RefCell::new(shards.collect()),

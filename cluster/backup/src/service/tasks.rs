@@ -110,6 +110,9 @@ impl<'a> Tasks<'a> {
         match found.fault {
             Some(fault) => Some(fault.to_string()),
             None if has_new_recipients => Some("the recipients have changed".to_owned()),
+            None if self.archiver.has_unproven_start && !self.has_backed_up.get() => {
+                Some("the log may not continue the archive".to_owned())
+            }
             None => is_due.then(|| "it is due".to_owned()),
         }
     }

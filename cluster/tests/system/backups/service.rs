@@ -138,6 +138,23 @@ fn doctor_names_a_service_that_can_not_start_unless_it_has_a_report() {
 }
 
 #[test]
+fn encrypted_archive_that_has_lost_its_record_of_the_end_gets_a_backup_at_once() {
+    let cluster = cluster();
+    cluster.json("backup keygen key");
+    cluster.json("backup create --add saved --recipient key.pub");
+    cluster.json("lost-sale search --since 2020-01-01T00:00:00Z");
+    cluster.json("backup archive saved --once --recipient key.pub");
+    for archive in fs::read_dir(cluster.dir.join("saved/log-archive")).unwrap() {
+        fs::remove_file(archive.unwrap().path().join("covered")).unwrap();
+    }
+
+    let mut service = cluster.spawn("backup run saved --recipient key.pub");
+    await_line(&mut service, "made a backup", 1);
+    assert!(stop(service).contains("since the log may not continue the archive"));
+    cluster.json("backup verify saved --identity key");
+}
+
+#[test]
 fn new_key_and_new_location_each_get_a_backup_at_once() {
     let cluster = cluster();
     cluster.json("backup keygen old");

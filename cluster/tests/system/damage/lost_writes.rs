@@ -472,6 +472,18 @@ async fn p3_archiver_refuses_a_cluster_that_was_reset_to_a_snapshot_and_has_over
     cluster.run(rescue).exits(1).says("different histories");
 
     cluster.run("backup verify all").exits(0);
+
+    // The last segment shows the other history too.
+    let archive =
+        fs::read_dir(cluster.dir.join("all/log-archive")).unwrap().next().unwrap().unwrap();
+    let covered = archive.path().join("covered");
+    fs::write(&covered, "").unwrap();
+    cluster.run("backup archive --once all").exits(1).says("whose data this one lacks");
+    fs::remove_file(&covered).unwrap();
+    cluster.run("backup archive --once all").exits(1).says("whose data this one lacks");
+    cluster.run("backup create --from-survivor all").exits(1).says("name a new directory");
+    cluster.run(rescue).exits(1).says("different histories");
+
     cluster.run("backup create --add all").exits(0).says("is kept apart");
     cluster.run("backup archive --once all").exits(0);
     assert!(!cluster.run("doctor").text().contains("archived-writes-lost"));
