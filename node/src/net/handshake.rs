@@ -53,6 +53,8 @@ pub trait Evidence: std::fmt::Debug + Send + Sync {
     fn add_to_handshake(&self, hello: &mut v1::Hello);
     /// Compares this node's store with a peer's handshake. After an error, no frame may pass.
     fn check_handshake(&self, hello: &v1::Hello) -> Result<(), String>;
+    /// Stops the store if the mark that the peer remembers shows it to be an old copy. Trusts nothing else of the peer.
+    fn check_own_mark(&self, hello: &v1::Hello) -> Result<(), String>;
     fn remembered(&self, peer: NodeId) -> Option<v1::StoreMark>;
     /// Records a peer's mark. The peer must have checked the remembered one first, since this replaces it.
     fn remember(&self, peer: NodeId, mark: v1::StoreMark);
@@ -110,7 +112,7 @@ impl LocalNode {
         }
     }
 
-    /// Checks that `hello` comes from `there` and is meant for this node.
+    /// Checks that `hello` comes from `there`, is meant for this node, and does not show its store to be an old copy.
     pub(crate) fn check_hello(
         &self,
         there: NodeId,
@@ -140,6 +142,12 @@ impl LocalNode {
         }
         if hello.clock_bound_ms != clock_bound_ms {
             return differs("--clock-bound-ms", hello.clock_bound_ms, clock_bound_ms);
+        }
+
+        // This comes before the callers look the peer up. An old copy knows no node or store that joined after it was
+        // made, and would refuse the very peer that can reveal it.
+        if let Some(evidence) = &self.evidence {
+            evidence.check_own_mark(hello)?;
         }
 
         Ok(RemoteNode {

@@ -10,7 +10,7 @@ use rowlock_client::{Error, key};
 use rowlock_testing::{Deadline, eventually};
 use serde_json::{Value, json};
 
-use crate::support::playground::{Playground, connect};
+use crate::support::playground::{Playground, connect, free_ports};
 use crate::support::sale::{make_events, stored_bookings};
 
 /// A cluster with one shard and one event.
@@ -307,6 +307,40 @@ async fn p3_old_copies_with_a_majority_are_suspended_and_doctor_keeps_the_sound_
         stored_bookings(&rescued.client().await, &[theatre.event]).await,
         real_holds.into_iter().collect()
     );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn p3_old_copies_are_suspended_by_a_store_that_joined_after_they_were_made() {
+    let theatre = Theatre::open(3).await;
+    let cluster = &theatre.cluster;
+    cluster.retry("verify");
+    cluster.json("node repair 2 --force");
+    for node in [1, 2] {
+        cluster.kill(node);
+        theatre.save_copy(node);
+    }
+    theatre.start(1);
+    theatre.start(2);
+    cluster.retry("verify");
+    cluster.json("node repair 3 --force");
+    theatre.hold(3, 0).await;
+    cluster.retry("verify");
+
+    for node in [1, 2, 3] {
+        cluster.kill(node);
+    }
+    for node in [1, 2] {
+        theatre.put_copy_back(node);
+        theatre.start(node);
+    }
+    theatre.hold(1, 50).await;
+    // Once the copies have changed their cluster record, they don't take node 3's, which names its new store.
+    cluster.json(&format!("node add 127.0.0.1:{}", free_ports()));
+
+    theatre.start(3);
+    for node in [1, 2] {
+        cluster.logged(node, &["old copy"]);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

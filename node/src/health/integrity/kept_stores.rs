@@ -8,7 +8,7 @@
 //! new store has been compared with its peers, and sooner only if the space is needed.
 //!
 //! A store in doubt or a damaged one has taken part in no handshake, so it may have forked unnoticed. Its history is
-//! therefore read from a copy, and compared with the cluster's, before it may be deleted.
+//! therefore read from a copy, and it is deleted only if the cluster is known to continue that history.
 //!
 //! A crash between two renames leaves a mark without a store. The node is then suspended, finds that no shard needs it,
 //! and sets the rest aside.
@@ -21,7 +21,7 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use rowlock_proto::{NodeId, ShardId};
-use rowlock_raft_store::log::history::Committed;
+use rowlock_raft_store::log::history::{Committed, fork_index};
 use rowlock_raft_store::reserve::{Level, Volume, is_lack_of_resources};
 use serde::{Deserialize, Serialize};
 
@@ -62,6 +62,8 @@ pub struct Label {
 pub enum Comparison {
     NoForkFound,
     Forked,
+    /// Nothing contradicts the store's history, but the cluster is not known to have its last committed entry.
+    Unconfirmed,
     /// The copy could not be made or read for now, for example on a full disk.
     Postponed,
 }
@@ -242,7 +244,7 @@ pub fn sweep(
             is_postponed = comparison == Comparison::Postponed;
             if !is_postponed {
                 label.is_compared = true;
-                label.may_have_own_sales = comparison == Comparison::Forked;
+                label.may_have_own_sales = comparison != Comparison::NoForkFound;
                 label.save(&dir)?;
             }
         }
@@ -257,6 +259,20 @@ pub fn sweep(
     Ok(permanent)
 }
 
+/// Compares the entries that a kept store has committed in a shard with those that the cluster is known to have.
+pub fn compare_shard(kept: &[Committed], cluster: &[Committed]) -> Comparison {
+    if fork_index(kept, cluster).is_some() {
+        return Comparison::Forked;
+    }
+    let Some(last) = kept.last() else { return Comparison::NoForkFound };
+
+    // A store that began with a snapshot knows no earlier leaders, so a cluster that has gone back to one of those
+    // contradicts nothing. The cluster must therefore have had the store's last leader, and have got as far.
+    let had_leader = cluster.iter().any(|entry| entry.id.leader_id == last.id.leader_id);
+    let got_as_far = cluster.iter().any(|entry| entry.id.index >= last.id.index);
+    if had_leader && got_as_far { Comparison::NoForkFound } else { Comparison::Unconfirmed }
+}
+
 fn compare_history(kept: &Path, read: anyhow::Result<Histories>, witness: &Witness) -> Comparison {
     let dir = kept.display();
     let histories = match read {
@@ -268,9 +284,22 @@ fn compare_history(kept: &Path, read: anyhow::Result<Histories>, witness: &Witne
         }
     };
 
-    let Some(shard) = witness.forked_shard(&histories) else { return Comparison::NoForkFound };
-    tracing::error!(%dir, %shard, "a kept store has another history than the cluster, and may have the only record of some sales: run `rowctl doctor`");
-    Comparison::Forked
+    let cluster = witness.cluster_histories();
+    let mut result = Comparison::NoForkFound;
+    for (shard, entries) in &histories {
+        match compare_shard(entries, cluster.get(shard).map_or(&[], Vec::as_slice)) {
+            Comparison::Forked => {
+                tracing::error!(%dir, %shard, "a kept store has another history than the cluster, and may have the only record of some sales: run `rowctl doctor`");
+                return Comparison::Forked;
+            }
+            Comparison::Unconfirmed => {
+                tracing::warn!(%dir, %shard, "the cluster is not known to have a kept store's last writes: run `rowctl doctor`");
+                result = Comparison::Unconfirmed;
+            }
+            Comparison::NoForkFound | Comparison::Postponed => {}
+        }
+    }
+    result
 }
 
 impl Integrity {

@@ -155,19 +155,15 @@ impl Witness {
         Ok(())
     }
 
-    /// Returns a shard of which an earlier store has another history than the cluster. The peers' histories count too,
+    /// Returns the entries that the cluster is known to have committed in each shard. The peers' histories count too,
     /// since a replica that began with a snapshot knows nothing of the leaders before it.
-    pub(super) fn forked_shard(
-        &self,
-        earlier: &BTreeMap<ShardId, Vec<Committed>>,
-    ) -> Option<ShardId> {
-        let mut current = Vec::from_iter(self.store.histories());
+    pub(super) fn cluster_histories(&self) -> BTreeMap<ShardId, Vec<Committed>> {
+        let mut histories = self.store.histories();
         let of_peers = self.peer_histories.lock().unwrap_or_else(PoisonError::into_inner);
-        current.extend(of_peers.values().flatten().map(|it| (ShardId(it.shard), entries_of(it))));
-
-        current
-            .into_iter()
-            .find_map(|(shard, entries)| fork_index(earlier.get(&shard)?, &entries).map(|_| shard))
+        for history in of_peers.values().flatten() {
+            histories.entry(ShardId(history.shard)).or_default().extend(entries_of(history));
+        }
+        histories
     }
 
     fn is_old_copy(&self, hello: &v1::Hello) -> bool {
@@ -234,6 +230,10 @@ impl Evidence for Witness {
             self.seal.follow_peer(peer);
         }
         Ok(())
+    }
+
+    fn check_own_mark(&self, hello: &v1::Hello) -> Result<(), String> {
+        if self.is_old_copy(hello) { self.check(hello) } else { Ok(()) }
     }
 
     fn remembered(&self, peer: NodeId) -> Option<v1::StoreMark> {

@@ -4,11 +4,14 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use rowlock_node::health::integrity::kept_stores::{
-    Circumstances, Comparison, KEPT_MS, Label, STORE, keep_copy, list, set_aside, sweep,
+    Circumstances, Comparison, KEPT_MS, Label, STORE, compare_shard, keep_copy, list, set_aside,
+    sweep,
 };
 use rowlock_node::health::integrity::suspension::Suspension;
 use rowlock_proto::{NodeId, ShardId};
 use rowlock_raft_store::engine::doubt::Doubt;
+use rowlock_raft_store::log::history::Committed;
+use rowlock_raft_store::types::{LeaderId, LogId};
 
 const A_WEEK_LATER: Circumstances = Circumstances {
     time_ms: KEPT_MS,
@@ -112,4 +115,32 @@ fn failed_attempt_to_keep_a_store_leaves_nothing_behind() {
         keep(data, 0).unwrap();
         assert_eq!(fs::read_to_string(data.join("store.kept-1/store/file")).unwrap(), "sales");
     }
+}
+
+#[test]
+fn p3_kept_store_is_given_up_only_if_the_cluster_continues_its_history() {
+    let history = |entries: &[(u64, u64)]| -> Vec<Committed> {
+        let id = |term, index| LogId { leader_id: LeaderId { term, node_id: 1 }, index };
+        entries
+            .iter()
+            .map(|&(term, index)| Committed { id: id(term, index), checksum: 0 })
+            .collect()
+    };
+    // This store began with a snapshot in term 8, and committed up to index 60.
+    let kept = history(&[(8, 55), (8, 60)]);
+
+    for (cluster, expected) in [
+        (&[(1, 1), (8, 50), (8, 60)][..], Comparison::NoForkFound),
+        (&[(1, 1), (8, 50), (9, 61), (9, 70)], Comparison::NoForkFound),
+        (&[(1, 1), (8, 50), (9, 58), (9, 70)], Comparison::Forked),
+        // These clusters have gone back to an earlier leader, and to an earlier entry of the same one.
+        (&[(1, 1), (2, 12), (2, 20)], Comparison::Unconfirmed),
+        (&[(1, 1), (8, 50), (8, 57)], Comparison::Unconfirmed),
+        // These say nothing about term 8.
+        (&[(9, 65), (9, 70)], Comparison::Unconfirmed),
+        (&[], Comparison::Unconfirmed),
+    ] {
+        assert_eq!(compare_shard(&kept, &history(cluster)), expected, "{cluster:?}");
+    }
+    assert_eq!(compare_shard(&[], &kept), Comparison::NoForkFound);
 }
