@@ -9,6 +9,7 @@
 //! | The leading log contradicts an entry that another source knows to be committed. | The operator chooses. |
 //! | A node has committed another entry where the log archive ends. | The operator chooses. |
 //! | A store that is in doubt or discarded contradicts the end of a sound log, committed or not. | The operator chooses. |
+//! | The leading node does not know the last leader under which a store in doubt has committed. | The operator chooses. |
 //! | Two sources have forked in any shard, or only one is marked as forked. | The operator chooses, unless one log is sure to continue the other. |
 //! | The chosen source lacks a shard, or others continue it in different ways. | The operator chooses a second one. |
 //! | A node of an earlier release does not say what is committed. | Raft's rule decides. |
@@ -92,6 +93,12 @@ impl Log {
     fn is_sure_to_have(&self, id: LogId) -> bool {
         self.entries().any(|own| own.id.compare_leaders(id).is_eq() && own.id.index >= id.index)
     }
+
+    /// Returns true if this log reports its leaders, and that entry's is not among them.
+    fn lacks_leader_of(&self, entry: &Entry) -> bool {
+        !self.committed.is_empty()
+            && self.entries().all(|own| own.id.compare_leaders(entry.id).is_ne())
+    }
 }
 
 impl Source {
@@ -168,6 +175,13 @@ impl Source {
         // A node may not know that its last entries were committed.
         let is_less_sound = winner.is_in_doubt && !loser.is_in_doubt;
         if is_less_sound && winning.contradicts(Entry::without_checksum(losing.last)) {
+            return true;
+        }
+
+        // An old copy may have sold since it was put back, which a replica from a later snapshot can't contradict.
+        let may_be_old_copy = loser.is_in_doubt && !loser.is_kept;
+        let is_unknown = losing.committed.last().is_some_and(|last| winning.lacks_leader_of(last));
+        if may_be_old_copy && is_unknown && !winner.is_location {
             return true;
         }
 

@@ -138,6 +138,19 @@ fn p3_forked_store_is_not_overruled_by_a_replica_that_knows_no_earlier_leaders()
 }
 
 #[test]
+fn p3_store_in_doubt_is_overruled_only_by_a_node_that_knows_its_last_leader() {
+    let survey =
+        v1::SurveyReply { doubt: "old".to_owned(), ..log(&[(1, 1), (2, 12), (2, 20)], (2, 20)) };
+    let old_copy = Source::of_node(&survey);
+    let rebuilt = node(&[(8, 55), (8, 60)], (8, 60));
+    let founder = node(&[(1, 1), (2, 12), (3, 25), (3, 60)], (3, 60));
+
+    assert_eq!(contested(&[old_copy.clone(), rebuilt.clone()]), [0, 1]);
+    assert_eq!(select(&[old_copy.clone(), preferred(rebuilt)], 0).left_out, [0]);
+    assert!(contested(&[old_copy, founder]).is_empty());
+}
+
+#[test]
 fn preferred_node_leaves_out_all_that_are_not_sure_to_continue_it() {
     let sources = [
         node(&[(1, 1), (2, 18)], (2, 18)),
