@@ -17,18 +17,31 @@ PEOPLE_PER_API = 8_000
 POLL_INTERVAL_SECONDS, POLLS_IN_FLIGHT_MAX = 0.05, 100
 # The pages of the crowd take most of an API server's connections.
 HOLD_CLIENTS = 512
+# An on-sale's event has 20,000 seats, and each hold takes two.
+HOLDS_PER_EVENT = 10_000
+# The crowd waits for the room to open, and later for the draw.
+CROWD_WAITS_SECONDS = 10
 
 
-def find_event(playground: Playground, crowd: Load) -> str:
-    """Returns the crowd's event once people arrive. No search shows it, but it is the only busy one."""
+def wait_until_measuring(buyers: Load) -> None:
+    def is_measuring() -> bool:
+        if not buyers.is_running():
+            raise Failure(buyers.complaint())
+        return "measuring" in buyers.log.read_text()
 
-    def busiest() -> str | None:
+    wait_for("the other buyers to begin", is_measuring)
+
+
+def find_room(playground: Playground, api: Api, crowd: Load) -> str:
+    """Returns the path of the crowd's room once people arrive. No search shows its event, but that is a busy one."""
+
+    def busy_room() -> str | None:
         if not crowd.is_running():
             raise Failure(crowd.complaint())
-        events = playground.rowctl("top", "--once")["events"]
-        return str(events[0]["id"]) if events else None
+        paths = [f"/events/{event['id']}/queue" for event in playground.rowctl("top", "--once")["events"]]
+        return next((path for path in paths if api.ask("GET", path, None).status == 200), None)
 
-    return wait_for("the crowd's event", busiest)
+    return wait_for("the crowd's waiting room", busy_room)
 
 
 def time_polls(api: Api, room: str, seconds: float) -> list[float]:
@@ -57,16 +70,17 @@ def measure(site: Site, report: Report, people: int, within: int, seconds: int, 
         api = Api(playground, {"poller": {"role": "customer", "subject": "poller"}})
         api.bearer("poller")
 
-        with load(playground, "crowd", "--people", people, "--within", within, "--seconds", seconds) as crowd:
-            room = f"/events/{find_event(playground, crowd)}/queue"
-
-            # The crowd stays a few seconds longer, since it also waits for the draw.
-            duration = within + seconds
-            pace = ("--rate", holds_per_s, "--seconds", duration, "--clients", HOLD_CLIENTS)
-            with load(playground, "workload", "onsale", "--via", "http", *pace) as buyers:
-                polls = time_polls(api, room, duration)
-                holds = report.details["holds"] = buyers.result(TIMEOUT)
-            seen = report.details["crowd"] = crowd.result(TIMEOUT)
+        duration = within + seconds + CROWD_WAITS_SECONDS
+        events = math.ceil(holds_per_s * duration / HOLDS_PER_EVENT) + 1
+        pace = ("--rate", holds_per_s, "--seconds", duration, "--clients", HOLD_CLIENTS, "--events", events)
+        with load(playground, "workload", "onsale", "--via", "http", *pace) as buyers:
+            # Creating their events is no part of the load.
+            wait_until_measuring(buyers)
+            with load(playground, "crowd", "--people", people, "--within", within, "--seconds", seconds) as crowd:
+                room = find_room(playground, api, crowd)
+                polls = time_polls(api, room, within + seconds)
+                seen = report.details["crowd"] = crowd.result(TIMEOUT)
+            holds = report.details["holds"] = buyers.result(TIMEOUT)
 
         # Entries are numbered, and those below this number were in time. The poller's is one of them.
         in_draw = api.get(room)["draw"]["entries"]
