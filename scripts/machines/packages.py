@@ -133,7 +133,8 @@ def build_folders(programs: Path) -> dict[str, str]:
     """Returns the folders that a development build reads, by the name of the program that has the path."""
     folders = {}
     if runpath := re.search(r"Library r(?:un)?path: \[(/.*)\]", host.run("readelf", "-d", programs / "rowlock-node")):
-        folders["rowlock-node"] = runpath[1]
+        # This is a list, in which the previous release has the folder of RocksDB twice.
+        folders["rowlock-node"] = runpath[1].split(":")[0]
 
     # Rust's strings have no separators, so the path begins wherever the result is an existing folder.
     program = (programs / "rowlock-api").read_bytes()
