@@ -47,6 +47,7 @@ use crate::base::change_bytes::change_bytes;
 use crate::base::meta::{self, IdentityFile, Layout};
 use crate::base::version::VersionStore as _;
 use crate::health::integrity::{Suspension, kept_stores};
+use crate::net::wire;
 
 /// The subcommand's name, given as the first argument.
 pub const NAME: &str = "read-survivor";
@@ -188,13 +189,6 @@ pub(crate) fn surviving(
     state: &StateHandle,
     entry_indexes: &[u64],
 ) -> v1::SurvivingReplica {
-    let to_wire = |entry: &Committed| v1::CommittedEntry {
-        term: entry.id.leader_id.term,
-        leader: entry.id.leader_id.node_id,
-        index: entry.id.index,
-        checksum: entry.checksum,
-    };
-
     // A deposed leader rightly has other entries after its last committed one.
     let is_committed = |index: &u64| committed.last().is_some_and(|last| *index <= last.id.index);
     let wanted = entry_indexes.get(shard.0 as usize).copied().filter(is_committed);
@@ -205,7 +199,7 @@ pub(crate) fn surviving(
         leader: last.leader_id.node_id,
         index: last.index,
         error: String::new(),
-        committed: committed.iter().map(to_wire).collect(),
+        committed: wire::encode_history(committed),
         entry_checksum: wanted.and_then(|index| entry_checksum(state, index)),
     }
 }

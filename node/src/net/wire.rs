@@ -10,6 +10,8 @@ use openraft::raft::{
 };
 use prost::Message;
 
+use rowlock_proto::v1;
+use rowlock_raft_store::log::history::{Committed, LEADER_STARTS_MAX};
 use rowlock_raft_store::raft_bytes;
 use rowlock_raft_store::types::{LeaderId, LogId, TypeConfig, Vote};
 
@@ -297,4 +299,23 @@ pub(crate) fn encode_installed(answer: &SnapshotResponse<TypeConfig>) -> Bytes {
 
 pub(crate) fn decode_installed(body: Bytes) -> Result<SnapshotResponse<TypeConfig>, Error> {
     Ok(SnapshotResponse::new(decode_plain_vote(body)?))
+}
+
+pub fn encode_history(entries: &[Committed]) -> Vec<v1::CommittedEntry> {
+    let encode = |entry: &Committed| v1::CommittedEntry {
+        term: entry.id.leader_id.term,
+        leader: entry.id.leader_id.node_id,
+        index: entry.id.index,
+        checksum: entry.checksum,
+    };
+    entries.iter().map(encode).collect()
+}
+
+/// Returns no more entries than a replica remembers.
+pub fn decode_history(history: &v1::ShardHistory) -> Vec<Committed> {
+    let decode = |entry: &v1::CommittedEntry| {
+        let leader_id = LeaderId { term: entry.term, node_id: entry.leader };
+        Committed { id: LogId { leader_id, index: entry.index }, checksum: entry.checksum }
+    };
+    history.entries.iter().take(LEADER_STARTS_MAX + 1).map(decode).collect()
 }

@@ -7,6 +7,8 @@
 //! index. The first entry of each leader shows where it took over, and is remembered after the log is purged. A node
 //! that forgot its vote can also lead the same term twice, which only the checksum of its first commands reveals.
 //!
+//! A replica that installs a snapshot has not applied the entries before it, and takes over what the sender remembers.
+//!
 //! Invariant: all that is recorded here was committed. The rows may lag, or be left behind by an earlier release that
 //! does not update them, without ever becoming wrong.
 
@@ -98,20 +100,45 @@ impl History {
         }
         self.advance_to(Some(id));
 
+        let commands = match &entry.payload {
+            Payload::Normal(commands) => Some(commands),
+            Payload::Blank | Payload::Membership(_) => None,
+        };
+        if self.is_leader_start(id, commands.is_some()) {
+            let checksum = commands.map_or(0, |commands| crc32fast::hash(commands.bytes()));
+            self.add_leader_start(Committed { id, checksum });
+        }
+    }
+
+    /// Adds what the sender of an installed snapshot remembers, as far as this replica has got.
+    pub(super) fn inherit(&mut self, of_sender: &[Committed]) {
+        // Entries of another history would make this replica contradict its own side.
+        if fork_index(&self.entries(), of_sender).is_some() {
+            return;
+        }
+
+        let mut known = std::mem::take(&mut self.leader_starts);
+        known.extend(of_sender.iter().filter(|entry| Some(entry.id) <= self.last));
+        known.sort_by_key(|entry| entry.id);
+        for entry in known {
+            if self.is_leader_start(entry.id, entry.checksum != 0) {
+                self.add_leader_start(entry);
+            }
+        }
+    }
+
+    /// Returns true if an entry after all remembered ones is the first of its leader, or its first with commands.
+    fn is_leader_start(&self, id: LogId, has_commands: bool) -> bool {
         let of_this_leader =
             self.leader_starts.last().filter(|known| known.id.leader_id == id.leader_id);
-        let checksum = match &entry.payload {
-            Payload::Normal(commands) if of_this_leader.is_none_or(|known| known.checksum == 0) => {
-                crc32fast::hash(commands.bytes())
-            }
-            Payload::Blank | Payload::Membership(_) if of_this_leader.is_none() => 0,
-            Payload::Normal(_) | Payload::Blank | Payload::Membership(_) => return,
-        };
+        of_this_leader.is_none_or(|known| has_commands && known.checksum == 0)
+    }
 
+    fn add_leader_start(&mut self, entry: Committed) {
         if self.leader_starts.len() >= LEADER_STARTS_MAX {
             self.leader_starts.remove(0);
         }
-        self.leader_starts.push(Committed { id, checksum });
+        self.leader_starts.push(entry);
         self.are_starts_unsaved = true;
     }
 

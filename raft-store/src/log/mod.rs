@@ -214,6 +214,11 @@ impl GroupLog {
         self.memory().history.record(entry);
     }
 
+    /// Takes over what the sender of an installed snapshot remembers. That reaches the disk with the next append.
+    pub(crate) fn inherit_history(&self, of_sender: &[Committed]) {
+        self.memory().history.inherit(of_sender);
+    }
+
     /// Adds to `batch` what was committed since the last append.
     pub(crate) fn save_history(&self, batch: &mut Batch) {
         self.memory().history.save(self.shared.group, batch);

@@ -15,6 +15,7 @@ use crate::engine::Pace;
 use crate::engine::doubt::Doubt;
 use crate::engine::fault::Fault;
 use crate::feed::{self, audit};
+use crate::log::history::Committed;
 use crate::raft::types::{Entry, LogId};
 use crate::raft::watch;
 use crate::state::collection::AccountPage;
@@ -118,6 +119,11 @@ impl StateHandle {
     /// Returns the last entry that this replica knows to be committed. After a crash that is more than it has applied.
     pub fn last_committed(&self) -> Option<LogId> {
         self.group.log.last_committed()
+    }
+
+    /// Takes over the committed entries that the sender of a snapshot remembers. Call this once it is installed.
+    pub fn inherit_history(&self, of_sender: &[Committed]) {
+        self.group.log.inherit_history(of_sender);
     }
 
     /// Stops the whole store: every later write fails.

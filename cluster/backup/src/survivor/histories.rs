@@ -89,7 +89,7 @@ impl Log {
     }
 
     /// Returns true if this log has that entry's leader up to that index. A lack of contradictions proves less, since a
-    /// replica that was built from a snapshot knows no earlier leaders.
+    /// replica may not know its earlier leaders.
     fn is_sure_to_have(&self, id: LogId) -> bool {
         self.entries().any(|own| own.id.compare_leaders(id).is_eq() && own.id.index >= id.index)
     }
@@ -178,7 +178,7 @@ impl Source {
             return true;
         }
 
-        // An old copy may have sold since it was put back, which a replica from a later snapshot can't contradict.
+        // An old copy may have sold since it was put back, which a replica that doesn't know its leader can't contradict.
         let may_be_old_copy = loser.is_in_doubt && !loser.is_kept;
         let is_unknown = losing.committed.last().is_some_and(|last| winning.lacks_leader_of(last));
         if may_be_old_copy && is_unknown && !winner.is_location {

@@ -124,6 +124,41 @@ impl Theatre {
         first_holds
     }
 
+    /// Leaves node 3 stopped, with a store that began with a snapshot after the histories parted. Nodes 1 and 2 run on
+    /// old copies, in an earlier term.
+    async fn fork_without_repaired_node_3(&self) {
+        let cluster = &self.cluster;
+        cluster.retry("verify");
+        for node in [1, 2] {
+            cluster.kill(node);
+        }
+        for node in [1, 2] {
+            self.save_copy(node);
+            self.start(node);
+        }
+
+        for seat in 0..4 {
+            self.hold(1, seat).await;
+        }
+        for leader in [2, 1, 2, 1, 2, 1] {
+            cluster.retry(&format!("shard transfer-leader 0 --to {leader}"));
+        }
+        cluster.retry("verify");
+        cluster.json("node repair 3 --force");
+        self.hold(3, 4).await;
+        cluster.retry("verify");
+
+        for node in [1, 2, 3] {
+            cluster.kill(node);
+        }
+        for node in [1, 2] {
+            self.put_copy_back(node);
+            self.start(node);
+        }
+        self.hold(1, 50).await;
+        self.hold(1, 51).await;
+    }
+
     /// Waits until a node that has set its store aside votes again.
     fn await_repair(&self, node: u64) {
         self.cluster.logged(node, &["setting it aside"]);
@@ -341,6 +376,29 @@ async fn p3_old_copies_are_suspended_by_a_store_that_joined_after_they_were_made
     for node in [1, 2] {
         cluster.logged(node, &["old copy"]);
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn p3_fork_is_reported_against_a_store_that_began_with_a_snapshot() {
+    let theatre = Theatre::open(3).await;
+    theatre.fork_without_repaired_node_3().await;
+
+    theatre.start(3);
+    for node in [1, 2] {
+        theatre.cluster.logged(node, &["history-forked", "old copy"]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn p3_store_in_doubt_that_began_with_a_snapshot_is_kept_if_the_cluster_has_gone_back() {
+    let theatre = Theatre::open(3).await;
+    let cluster = &theatre.cluster;
+    theatre.fork_without_repaired_node_3().await;
+
+    fs::remove_file(theatre.dir(3).join("store/CURRENT")).unwrap();
+    theatre.start(3);
+    // The first kept store is that of the earlier repair.
+    eventually(|| cluster.run("doctor").text(), |text| text.contains("store.kept-2"));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -66,6 +66,11 @@ pub(super) async fn receive(
     }
 
     let ack = install(&group, there, receiver, &announced, vote).await?;
+    let mut histories = head.hello.iter().flat_map(|hello| &hello.histories);
+    if let Some(history) = histories.find(|history| history.shard == head.group) {
+        group.state().inherit_history(&wire::decode_history(history));
+    }
+
     INSTALLED.fetch_add(1, Ordering::Relaxed);
     tracing::info!(shard = head.group, from = %there, "installed a snapshot");
     Ok(ack)

@@ -266,8 +266,8 @@ pub fn compare_shard(kept: &[Committed], cluster: &[Committed]) -> Comparison {
     }
     let Some(last) = kept.last() else { return Comparison::NoForkFound };
 
-    // A store that began with a snapshot knows no earlier leaders, so a cluster that has gone back to one of those
-    // contradicts nothing. The cluster must therefore have had the store's last leader, and have got as far.
+    // A store may not know its earlier leaders, so a cluster that has gone back to one of those can contradict nothing.
+    // The cluster must therefore have had the store's last leader, and have got as far.
     let had_leader = cluster.iter().any(|entry| entry.id.leader_id == last.id.leader_id);
     let got_as_far = cluster.iter().any(|entry| entry.id.index >= last.id.index);
     if had_leader && got_as_far { Comparison::NoForkFound } else { Comparison::Unconfirmed }
@@ -287,16 +287,14 @@ fn compare_history(kept: &Path, read: anyhow::Result<Histories>, witness: &Witne
     let cluster = witness.cluster_histories();
     let mut result = Comparison::NoForkFound;
     for (shard, entries) in &histories {
-        match compare_shard(entries, cluster.get(shard).map_or(&[], Vec::as_slice)) {
-            Comparison::Forked => {
-                tracing::error!(%dir, %shard, "a kept store has another history than the cluster, and may have the only record of some sales: run `rowctl doctor`");
-                return Comparison::Forked;
-            }
-            Comparison::Unconfirmed => {
-                tracing::warn!(%dir, %shard, "the cluster is not known to have a kept store's last writes: run `rowctl doctor`");
-                result = Comparison::Unconfirmed;
-            }
-            Comparison::NoForkFound | Comparison::Postponed => {}
+        let comparison = compare_shard(entries, cluster.get(shard).map_or(&[], Vec::as_slice));
+        if comparison == Comparison::Forked {
+            tracing::error!(%dir, %shard, "a kept store has another history than the cluster, and may have the only record of some sales: run `rowctl doctor`");
+            return comparison;
+        }
+        if comparison == Comparison::Unconfirmed {
+            tracing::warn!(%dir, %shard, "the cluster is not known to have a kept store's last writes: run `rowctl doctor`");
+            result = comparison;
         }
     }
     result

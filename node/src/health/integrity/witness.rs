@@ -20,16 +20,16 @@ use prost::Message as _;
 use rowlock_proto::{NodeId, ShardId, v1};
 use rowlock_raft_store::engine::doubt::Doubt;
 use rowlock_raft_store::keys::NodeRow;
-use rowlock_raft_store::log::history::{Committed, LEADER_STARTS_MAX, fork_index};
+use rowlock_raft_store::log::history::{Committed, fork_index};
 use rowlock_raft_store::reserve::Level;
 use rowlock_raft_store::store::Store;
-use rowlock_raft_store::types::{LeaderId, LogId};
 
 use super::Integrity;
 use super::starts::Starts;
 use super::suspension::Suspension;
 use crate::group::seal::Seal;
 use crate::net::handshake::Evidence;
+use crate::net::wire;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Starts in a handshake. A peer that has missed more of them decides a fork by the terms.
@@ -57,25 +57,6 @@ struct Fork {
     index: u64,
     /// Raft would replace this node's entries with the peer's.
     is_overwritten: bool,
-}
-
-fn to_wire(entry: &Committed) -> v1::CommittedEntry {
-    let LogId { leader_id, index } = entry.id;
-    v1::CommittedEntry {
-        term: leader_id.term,
-        leader: leader_id.node_id,
-        index,
-        checksum: entry.checksum,
-    }
-}
-
-fn from_wire(entry: &v1::CommittedEntry) -> Committed {
-    let leader_id = LeaderId { term: entry.term, node_id: entry.leader };
-    Committed { id: LogId { leader_id, index: entry.index }, checksum: entry.checksum }
-}
-
-fn entries_of(history: &v1::ShardHistory) -> Vec<Committed> {
-    history.entries.iter().take(LEADER_STARTS_MAX + 1).map(from_wire).collect()
 }
 
 fn refusal(here: u64, reason: &dyn std::fmt::Display) -> String {
@@ -156,12 +137,13 @@ impl Witness {
     }
 
     /// Returns the entries that the cluster is known to have committed in each shard. The peers' histories count too,
-    /// since a replica that began with a snapshot knows nothing of the leaders before it.
+    /// since a replica that began with an earlier release's snapshot knows nothing of the leaders before it.
     pub(super) fn cluster_histories(&self) -> BTreeMap<ShardId, Vec<Committed>> {
         let mut histories = self.store.histories();
         let of_peers = self.peer_histories.lock().unwrap_or_else(PoisonError::into_inner);
         for history in of_peers.values().flatten() {
-            histories.entry(ShardId(history.shard)).or_default().extend(entries_of(history));
+            let entries = wire::decode_history(history);
+            histories.entry(ShardId(history.shard)).or_default().extend(entries);
         }
         histories
     }
@@ -190,7 +172,7 @@ impl Witness {
         let fork_of = |history: &v1::ShardHistory| {
             let shard = ShardId(history.shard);
             let ours = own.get(&shard)?;
-            let theirs = entries_of(history);
+            let theirs = wire::decode_history(history);
 
             let index = fork_index(ours, &theirs)?;
             Some(Fork { shard, index, is_overwritten: ours.last()?.id <= theirs.last()?.id })
@@ -211,10 +193,9 @@ impl Evidence for Witness {
         hello.starts = starts[starts.len().saturating_sub(SENT_STARTS_MAX)..].to_vec();
 
         for (shard, entries) in self.store.histories() {
-            hello.histories.push(v1::ShardHistory {
-                shard: shard.0,
-                entries: entries.iter().map(to_wire).collect(),
-            });
+            hello
+                .histories
+                .push(v1::ShardHistory { shard: shard.0, entries: wire::encode_history(&entries) });
         }
     }
 
