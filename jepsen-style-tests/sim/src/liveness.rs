@@ -16,7 +16,8 @@ use rand::{RngExt as _, SeedableRng as _};
 use rowlock_client::{Client, Error};
 use rowlock_jepsen_workload::retry::insist;
 use rowlock_jepsen_workload::stage;
-use rowlock_proto::{EventId, RequestKey, ShardId, UserId};
+use rowlock_node::simulated::ReplicaStatus;
+use rowlock_proto::{EventId, NodeId, RequestKey, ShardId, UserId};
 use tokio::time::Instant;
 
 use super::world::World;
@@ -121,11 +122,9 @@ fn one_leader_each(world: &World) -> Option<String> {
     }
     for shard in (0..world.shape().shards).map(ShardId) {
         let ((mut leaders, all), members) = (world.members(shard), world.healthy_members(shard));
-        // A victim of a lasting fault may never hear that it was deposed.
         let term = members.first().map(|(_, standing)| standing.term);
-        let is_current =
-            |id| all.iter().any(|(it, standing)| *it == id && Some(standing.term) == term);
-        leaders.retain(|&id| !victims.contains(&id) || is_current(id));
+        leaders.retain(|&id| !victims.contains(&id) || is_current_leader(id, term, &all));
+
         let mut terms: Vec<u64> = members.iter().map(|(_, standing)| standing.term).collect();
         terms.dedup();
         if leaders.len() != 1 || terms.len() != 1 {
@@ -135,4 +134,17 @@ fn one_leader_each(world: &World) -> Option<String> {
         }
     }
     None
+}
+
+/// Returns true if node `id` leads in this term, and none of `voters` has deposed it.
+///
+/// A victim of a lasting fault may never hear that it was deposed. That can happen within its own term, since a term's
+/// leader gives way to one with a higher id.
+pub fn is_current_leader(
+    id: NodeId,
+    term: Option<u64>,
+    voters: &[(NodeId, ReplicaStatus)],
+) -> bool {
+    let leaders = voters.iter().filter(|(_, it)| it.leads && Some(it.term) == term);
+    leaders.max_by_key(|(_, it)| it.replica).is_some_and(|(newest, _)| *newest == id)
 }

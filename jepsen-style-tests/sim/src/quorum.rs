@@ -5,7 +5,8 @@
 //!
 //! While members change, a majority of either the old or the new voters is enough. Raft counts by the new voters as
 //! soon as the change is in the log, even for earlier entries. When one of four voters leaves, two of the other three
-//! therefore decide. That is safe, because every majority of the four includes one of those two.
+//! therefore decide. That is safe, because every majority of the four includes one of those two. A follower can apply
+//! such an entry before the change has reached it, so the voters of longer logs count too.
 
 use std::collections::BTreeMap;
 
@@ -50,7 +51,7 @@ impl Quorums {
             Some(_) => world.find(format!(
                 "node {id} still leads shard {shard} in term {term} after a restart"
             )),
-            None if self.majority(world, now, |disk| has_voted(disk, now)) => {}
+            None if is_majority(now, |it| self.counts(world, it, |disk| has_voted(disk, now))) => {}
             None => world.find(format!(
                 "node {id} leads shard {shard} in term {term} without the votes of a majority"
             )),
@@ -65,7 +66,8 @@ impl Quorums {
         now: &ReplicaStatus,
         (index, row): (u64, &[u8]),
     ) {
-        if !self.majority(world, now, |disk| has_entry(disk, now.shard, index, row)) {
+        let holds = |it| self.counts(world, it, |disk| has_entry(disk, now.shard, index, row));
+        if !is_majority(now, holds) && !is_majority_of_longer_log(now, &running(world), holds) {
             let shard = now.shard;
             let holders: Vec<NodeId> = world
                 .nodes()
@@ -79,18 +81,17 @@ impl Quorums {
         }
     }
 
-    fn majority(
-        &self,
-        world: &World,
-        now: &ReplicaStatus,
-        has: impl Fn(&MemEngine) -> bool,
-    ) -> bool {
-        is_majority(now, |replica| {
-            self.homes
-                .get(&replica)
-                .is_none_or(|&id| world.lost() == Some(id) || has(&world.engine(id)))
-        })
+    /// Returns true if the replica's disk `has` something, or may have had it.
+    fn counts(&self, world: &World, replica: ReplicaId, has: impl Fn(&MemEngine) -> bool) -> bool {
+        self.homes
+            .get(&replica)
+            .is_none_or(|&id| world.lost() == Some(id) || has(&world.engine(id)))
     }
+}
+
+fn running(world: &World) -> Vec<ReplicaStatus> {
+    let nodes = world.nodes().into_iter().filter_map(|id| world.running(id));
+    nodes.flat_map(|(_, node)| node.replica_statuses()).collect()
 }
 
 /// Returns true if the replicas that count are a majority of the committed voters, or of the newest ones in the log.
@@ -99,6 +100,22 @@ pub fn is_majority(now: &ReplicaStatus, counts: impl Fn(ReplicaId) -> bool) -> b
         voters.iter().filter(|&&voter| counts(voter)).count() * 2 > voters.len()
     };
     now.quorums.is_empty() || now.quorums.iter().any(decides) || decides(&now.voters)
+}
+
+/// Returns true if the replicas that count are a majority by a log of `others` that goes further than that of `now`.
+pub fn is_majority_of_longer_log(
+    now: &ReplicaStatus,
+    others: &[ReplicaStatus],
+    counts: impl Fn(ReplicaId) -> bool,
+) -> bool {
+    // A replica that knows no committed voters yet would take any number for a majority.
+    let mut ahead = others.iter().filter(|other| {
+        other.shard == now.shard
+            && other.term >= now.term
+            && other.last > now.last
+            && !other.quorums.is_empty()
+    });
+    ahead.any(|other| is_majority(other, &counts))
 }
 
 /// Returns true if the disk has a vote for this leader, or for a later one. It may be written anew just now, so its

@@ -225,7 +225,8 @@ impl World {
         let leaders: Vec<NodeId> =
             all.iter().filter(|(_, it)| it.leads).map(|&(id, _)| id).collect();
         // The replica removed last may not know it: the newest leader's word counts.
-        let newest = all.iter().filter(|(_, it)| it.leads).max_by_key(|(_, it)| it.term);
+        let newest =
+            all.iter().filter(|(_, it)| it.leads).max_by_key(|(_, it)| (it.term, it.replica));
         let voters = newest.map(|(_, it)| it.voters.clone()).unwrap_or_default();
         let members = all.into_iter().filter(|(_, it)| voters.contains(&it.replica)).collect();
         (leaders, members)

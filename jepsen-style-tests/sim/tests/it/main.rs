@@ -3,6 +3,7 @@
 
 mod choice;
 mod coverage;
+mod false_alarms;
 mod ledger;
 mod liveness;
 mod parts;
