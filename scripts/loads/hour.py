@@ -17,11 +17,15 @@ from loads.report import Report
 from loads.servers import NODES, Site, load, memory_mib, open_files, restarted
 
 PERIODS_MIN = 3
+# RocksDB's cache has a fixed size, and is full after 49 minutes. The median of the middle third must lie that late.
+PERIODS = 96
 SAMPLE_INTERVAL_SECONDS = 1
 # A period that is slower than this did not sell at the rate.
 RATE_SHARE_MIN = 0.95
 # The default caches would still be filling after an hour, which can't be told from a leak.
 SMALL_CACHES = {"--event-cache-mib": 32, "--user-cache-mib": 16}
+# At times of its own choosing, the kernel joins a server's pages into huge ones. That can add 100 MiB in minutes.
+NO_HUGE_PAGES = {"MIMALLOC_ALLOW_THP": "0"}
 
 
 @dataclass(frozen=True)
@@ -75,16 +79,16 @@ def sell(site: Site, playground: Playground, report: Report, seconds: int, rate:
 
 @contextlib.contextmanager
 def shop(site: Site) -> Iterator[Playground]:
-    """Runs servers in which nothing is meant to grow after the first minutes."""
+    """Runs servers in which nothing is meant to grow once the caches are full."""
     with site.running("--smtp-port", site.smtp_port) as playground, contextlib.ExitStack() as servers:
 
         def is_healthy() -> bool:
             return site.programs.attempt("rowctl", "status", "--data", playground.folder).returncode == 0
 
         for node in range(1, NODES + 1):
-            servers.enter_context(restarted(playground, f"node-{node}", SMALL_CACHES))
+            servers.enter_context(restarted(playground, f"node-{node}", SMALL_CACHES, NO_HUGE_PAGES))
             wait_for(f"node {node}", is_healthy)
-        servers.enter_context(provider.used_by(playground))
+        servers.enter_context(provider.used_by(playground, NO_HUGE_PAGES))
         yield playground
 
 

@@ -129,14 +129,14 @@ def serving() -> Iterator[str]:
 
 
 @contextlib.contextmanager
-def used_by(playground: Playground) -> Iterator[None]:
+def used_by(playground: Playground, variables: dict[str, str]) -> Iterator[None]:
     """Restarts a playground's API server with this provider. A playground itself offers only the sandbox."""
     key_file = playground.folder / "provider.key"
     key_file.write_text("sk_test_benchmark")
 
     with serving() as url:
         flags = {"--payment": "stripe", "--stripe-url": url, "--stripe-key-file": key_file, "--payment-quota": QUOTA}
-        with restarted(playground, "api", flags):
+        with restarted(playground, "api", flags, variables):
             wait_for("the API server", lambda: is_answering(playground))
             yield
 

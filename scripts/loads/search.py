@@ -23,6 +23,8 @@ WRK = (Path(__file__).resolve().parents[2] / ".ci/tool", "wrk")
 PEAK_PER_S = 5_800
 # Small enough that a busy server answers each batch before the request times out.
 BATCH, IMPORTERS = 50, 8
+# A multiple of the batch. The output may be a log, which would keep a line for every batch.
+PROGRESS_EVERY = 10_000
 EVENTS_PER_VENUE_MIN = 100
 SEARCHES, SAMPLE = 50_000, 200
 INDEX_SECONDS_MAX = 30 * MINUTE
@@ -45,7 +47,8 @@ def import_events(api: Api, count: int, venue_count: int) -> None:
     try:
         venues = list(pool.map(create_venue, range(venue_count)))
         for done in pool.map(import_batch, range(0, count, BATCH)):
-            print(f"search: imported {done} of {count} events", end="\n" if done == count else "\r", file=sys.stderr)
+            if done % PROGRESS_EVERY == 0 or done == count:
+                print(f"search: imported {done} of {count} events", file=sys.stderr)
     finally:
         pool.shutdown(cancel_futures=True)
 

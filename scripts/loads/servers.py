@@ -42,7 +42,9 @@ class Site:
 
 
 @contextlib.contextmanager
-def restarted(playground: Playground, name: str, flags: Mapping[str, object]) -> Iterator[None]:
+def restarted(
+    playground: Playground, name: str, flags: Mapping[str, object], variables: dict[str, str]
+) -> Iterator[None]:
     """Runs one of a playground's servers with flags that `rowctl playground` can't set, until the block ends."""
     old_pid = playground.pids()[name]
     program, *arguments = Path(f"/proc/{old_pid}/cmdline").read_text().removesuffix("\0").split("\0")
@@ -54,7 +56,7 @@ def restarted(playground: Playground, name: str, flags: Mapping[str, object]) ->
 
     playground.kill([name], signal.SIGTERM)
     log = playground.folder / f"{name}-restarted.log"
-    with playground.programs.serving(Path(program).name, *arguments, log=log, variables={}) as server:
+    with playground.programs.serving(Path(program).name, *arguments, log=log, variables=variables) as server:
         # Workloads find the servers in this file.
         state_file = playground.folder / "playground.json"
         state = json.loads(state_file.read_text())
