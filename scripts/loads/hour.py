@@ -17,8 +17,9 @@ from loads.report import Report
 from loads.servers import NODES, Site, load, memory_mib, open_files, restarted
 
 PERIODS_MIN = 3
-# RocksDB's cache has a fixed size, and is full after 49 minutes. The median of the middle third must lie that late.
-PERIODS = 96
+PERIODS = 60
+# RocksDB's caches have fixed sizes, and the largest is full after 500,000 bookings. These must fit into the first third.
+RATE = 450
 SAMPLE_INTERVAL_SECONDS = 1
 # A period that is slower than this did not sell at the rate.
 RATE_SHARE_MIN = 0.95
