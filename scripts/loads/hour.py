@@ -18,7 +18,7 @@ from loads.servers import NODES, Site, load, memory_mib, open_files, restarted
 
 PERIODS_MIN = 3
 PERIODS = 60
-# RocksDB's caches have fixed sizes, and the largest is full after 500,000 bookings. These must fit into the first third.
+# RocksDB's largest cache is full after 500,000 bookings, which must fit into the first third of the run.
 RATE = 450
 SAMPLE_INTERVAL_SECONDS = 1
 # A period that is slower than this did not sell at the rate.
