@@ -29,6 +29,12 @@ pub const fn has_begun(replica: &v1::ReplicaStatus) -> bool {
     replica.last_log_index > 0 || replica.applied_index > 0
 }
 
+/// Orders replicas that call themselves leader, as a deposed one may do for a moment: the greatest is the latest. Two
+/// replicas can win the same term, and the one with the higher id then deposes the other.
+pub const fn leader_rank(replica: &v1::ReplicaStatus) -> (u64, u64) {
+    (replica.term, replica.replica)
+}
+
 /// Returns the shards without a majority. `known` has the status of each node, or `None` if it does not answer.
 pub fn lost(map: &v1::ClusterMap, known: &BTreeMap<u64, Option<v1::StatusReply>>) -> Vec<Lost> {
     // An address may belong to a node of another cluster by now.

@@ -12,7 +12,7 @@ use crate::diagnosis::facts::{Facts, Round};
 use crate::diagnosis::findings::Summary;
 use crate::diagnosis::span;
 use crate::diagnosis::target::Target;
-use crate::majority::{self, named};
+use crate::majority::{self, leader_rank, named};
 use crate::members::View;
 use crate::upgrade;
 
@@ -238,11 +238,10 @@ pub fn build(map: &v1::ClusterMap, known: &Known) -> Status {
             })
             .collect();
         let revision = replicas.iter().filter_map(|(_, own)| Some((*own)?.revision)).max();
-        // After a change of leader, the old one may still call itself leader for a moment: the highest term decides.
         let leader = replicas
             .iter()
             .filter_map(|(place, own)| {
-                own.filter(|own| own.role == "leader").map(|own| (own.term, place.node))
+                own.filter(|own| own.role == "leader").map(|own| (leader_rank(own), place.node))
             })
             .max();
         Shard {

@@ -17,6 +17,8 @@ use rowlock_proto::version::ClusterVersion;
 use serde::Serialize;
 use tonic::Code;
 
+use crate::majority::leader_rank;
+
 /// Time for a shard to have a leader that raises it, and for all replicas to follow.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 /// Timeout of one call. A leader answers within seven seconds, unless it hangs.
@@ -241,7 +243,7 @@ impl Shard {
         let behind = members.filter(|(_, it)| Some(version(it)) < cluster_version);
         Self {
             id: entry.shard,
-            leader: leaders.max_by_key(|(_, it)| it.term).map(|&(node, _)| node),
+            leader: leaders.max_by_key(|(_, it)| leader_rank(it)).map(|&(node, _)| node),
             cluster_version,
             behind: behind.map(|&(node, _)| node).collect(),
         }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rowlock_cluster_admin::diagnosis::printable;
-use rowlock_cluster_admin::majority::{has_begun, named};
+use rowlock_cluster_admin::majority::{has_begun, leader_rank, named};
 use rowlock_proto::v1;
 
 use crate::package::Release;
@@ -218,7 +218,7 @@ impl Shard {
         let mut shard = Self { wanted: wanted.iter().copied().collect(), ..Self::default() };
 
         let leaders = answers.values().filter_map(|answer| Leadership::of(id, answer));
-        let Some(leader) = leaders.max_by_key(|it| it.replica.term) else {
+        let Some(leader) = leaders.max_by_key(|it| leader_rank(it.replica)) else {
             let replicas =
                 map.shards.iter().filter(|it| it.shard == id).flat_map(|it| &it.replicas);
             shard.voters = replicas.map(|it| it.node).collect();

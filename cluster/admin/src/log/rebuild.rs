@@ -22,7 +22,7 @@ use tokio::sync::mpsc;
 use tonic::Code;
 
 use super::{Replica, ask};
-use crate::majority::named;
+use crate::majority::{leader_rank, named};
 
 const PAUSE: Duration = Duration::from_millis(250);
 /// Time for the replicas to elect a leader and to catch up.
@@ -75,7 +75,8 @@ pub async fn rebuild(context: &Context, shard: u32) -> anyhow::Result<Rebuilt> {
         } else {
             check_none_halted(&found, shard)?;
             // A replica may still halt at any entry that a leader has now.
-            let leader = found.iter().find(|it| it.status.role == "leader");
+            let leaders = found.iter().filter(|it| it.status.role == "leader");
+            let leader = leaders.max_by_key(|it| leader_rank(&it.status));
             goal = goal.or(leader.map(|it| it.status.last_log_index));
             let lags = |it: &&Replica| {
                 it.votes

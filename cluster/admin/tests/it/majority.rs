@@ -1,6 +1,8 @@
 //! Tests of `src/majority.rs`.
 
 use rowlock_cluster_admin::majority::{lost, summary};
+use rowlock_cluster_admin::status;
+use rowlock_cluster_admin::upgrade::Survey;
 use rowlock_proto::v1;
 
 #[derive(Clone, Copy)]
@@ -53,4 +55,26 @@ fn shard_is_lost_when_half_of_its_replicas_are_down_or_wiped() {
         check([Down, Down, Down, Down, HasData]).unwrap(),
         "the majority of shards 0, 1 is lost without nodes 1, 2, 3, 4, and no replica of shard 0 answers"
     );
+}
+
+#[test]
+fn of_two_leaders_in_one_term_the_higher_replica_leads() {
+    // Node 1 got its replica last, so that replica has the highest id.
+    let places = [(1, 4), (2, 2)].map(|(node, replica)| v1::ReplicaEntry { node, replica });
+    let map = v1::ClusterMap {
+        nodes: places.map(|it| v1::NodeEntry { node: it.node, ..Default::default() }).to_vec(),
+        shards: vec![v1::ShardEntry { replicas: places.to_vec(), ..Default::default() }],
+        ..Default::default()
+    };
+    let leading = |place: v1::ReplicaEntry, term| {
+        let role = "leader".to_owned();
+        let own = v1::ReplicaStatus { replica: place.replica, role, term, ..Default::default() };
+        (place.node, Some(v1::StatusReply { replicas: vec![own], ..Default::default() }))
+    };
+
+    for (term_of_node_2, leader) in [(3, 1), (4, 2)] {
+        let known = [leading(places[0], 3), leading(places[1], term_of_node_2)].into();
+        assert_eq!(status::build(&map, &known).shards[0].leader, Some(leader));
+        assert_eq!(Survey::of(&map, &known).shards[0].leader, Some(leader));
+    }
 }

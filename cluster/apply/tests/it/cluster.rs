@@ -94,3 +94,13 @@ fn node_that_the_others_refuse_for_its_lost_data_does_not_work() {
     let cluster = cluster(all);
     assert!(cluster.state_of(3) == NodeState::Wiped && !cluster.is_working(3));
 }
+
+#[test]
+fn of_two_leaders_in_one_term_the_higher_replica_leads() {
+    let mut all = answers();
+    all[0].0.replicas[0].replica = 4;
+    all[1].0.replicas[0].role = "leader".to_owned();
+    all[1].1.led = all[0].1.led.clone();
+
+    assert_eq!(cluster(all).shards[0].leader, Some(1));
+}
