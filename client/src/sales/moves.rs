@@ -1,4 +1,5 @@
-//! Moves tickets to another date. All calls need cluster version 3 and a seller's principal, and are safe to repeat.
+//! Moves tickets to another date. All calls need a seller's principal, and are safe to repeat. The shards of both dates
+//! must have cluster version 3 before a move begins.
 //!
 //! [`Client::begin_move`] stores a plan in the new hold, and [`Client::finish_move`] carries it out. Anybody may finish
 //! a move that [`Order::pending_move`] shows, also several callers at once.
