@@ -54,6 +54,10 @@ def restarted(
         else:
             arguments += [flag, str(value)]
 
+    # The playground sets some variables itself.
+    entries = Path(f"/proc/{old_pid}/environ").read_text().removesuffix("\0").split("\0")
+    variables = dict(entry.split("=", 1) for entry in entries) | variables
+
     playground.kill([name], signal.SIGTERM)
     log = playground.folder / f"{name}-restarted.log"
     with playground.programs.serving(Path(program).name, *arguments, log=log, variables=variables) as server:

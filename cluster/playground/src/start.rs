@@ -30,6 +30,9 @@ const LISTEN_WAIT: Duration = Duration::from_secs(60);
 const READY_WAIT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(20);
 
+/// Limits the freed memory that glibc keeps for a node, as the systemd unit does.
+const ONE_MALLOC_ARENA: (&str, &str) = ("MALLOC_ARENA_MAX", "1");
+
 /// Settings of the playground to start.
 #[derive(Clone, Debug)]
 pub struct Request {
@@ -278,8 +281,9 @@ async fn spawn_node(
     args.extend(plan.leaders_together.then(|| "--leaders-together".to_owned()));
     args.extend(initial_version.map(|version| format!("--initial-cluster-version={version}")));
     args.extend(certs::flags(directory, plan, Role::Node, &id.to_string()));
-    process::spawn(&process::beside("rowlock-node")?, &args, None, &[], &directory.node_log(id))
-        .await
+
+    let program = process::beside("rowlock-node")?;
+    process::spawn(&program, &args, Some(ONE_MALLOC_ARENA), &[], &directory.node_log(id)).await
 }
 
 async fn spawn_api(

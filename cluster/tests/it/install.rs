@@ -348,3 +348,13 @@ fn removed_machine_loses_copies_of_its_keys_and_names_other_secrets() {
     host.run("echo uninstall | sh agent").exits(0).says("/api.env.replaced-1");
     assert_eq!(host.run("find etc/machine-a -type f").stdout, "etc/machine-a/api.env.replaced-1\n");
 }
+
+/// With more arenas, a node's memory does not level off.
+#[test]
+fn unit_and_image_give_a_node_one_malloc_arena() {
+    let unit = include_str!("../../../deploy/systemd/rowlock-node.service");
+    assert!(unit.contains("\nEnvironment=MALLOC_ARENA_MAX=1\n"));
+
+    let image = include_str!("../../../deploy/docker/Dockerfile");
+    assert!(image.contains("\nENV MALLOC_ARENA_MAX=1\n"));
+}

@@ -10,6 +10,10 @@ fn sizing_measures_each_number_of_users_and_needs_a_new_playground() {
     assert!(refusal("10,10").contains("ascending order"));
     cluster.up("--nodes 1 --apis 0 --user-cache-mib 0").exits(0);
 
+    // The node is measured with the allocator's setting that the systemd unit has.
+    let variables = std::fs::read(format!("/proc/{}/environ", cluster.pid(1))).unwrap();
+    assert!(variables.split(|&byte| byte == 0).any(|it| it == b"MALLOC_ARENA_MAX=1"));
+
     let report = cluster.json("sizing --users 100,400 --sign-ins 20");
     assert!(report["empty_mib"].as_u64() > Some(0));
     let sizes = report["sizes"].as_array().unwrap();

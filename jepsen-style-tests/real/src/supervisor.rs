@@ -309,6 +309,8 @@ impl Cluster {
         let zone = setup.next_zone(&taken);
         flags.extend(zone.as_ref().map(|zone| format!("--zone={zone}")));
         let mut process = Process::new(&layout.data, format!("node-{node}"), &layout.binary, flags);
+        // As in the systemd unit.
+        process.env.push(("MALLOC_ARENA_MAX".to_owned(), "1".into()));
         // As flags, they would keep the previous release from starting.
         for (name, value) in &setup.limits {
             process
