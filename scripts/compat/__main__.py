@@ -1,4 +1,4 @@
-"""The command lines of `scripts/compat/check` and `scripts/compat/record`."""
+"""The command lines of `check`, `record` and `rehearse` in `scripts/compat`."""
 
 import argparse
 import os
@@ -20,6 +20,16 @@ PACKAGE = Path(__file__).resolve().parent
 PARTS_OF_OLDER_RELEASES = ["sources", "data", "backup"]
 
 
+def add_programs_option(command: argparse.ArgumentParser) -> None:
+    command.add_argument(
+        "--programs",
+        type=Path,
+        default=records.REPOSITORY / (os.environ.get("CARGO_TARGET_DIR") or "target") / "debug",
+        metavar="DIR",
+        help="the folder with rowctl, rowlock-node and rowlock-api (default: %(default)s)",
+    )
+
+
 def parse_arguments() -> argparse.Namespace:
     commands = (parser := argparse.ArgumentParser()).add_subparsers(dest="command", required=True)
     check = commands.add_parser(
@@ -28,13 +38,7 @@ def parse_arguments() -> argparse.Namespace:
         description="Checks that a build opens the data of every release and answers as that release did.",
     )
     check.add_argument("releases", nargs="*", metavar="RELEASE", help="default: the unit tests, then all releases")
-    check.add_argument(
-        "--programs",
-        type=Path,
-        default=records.REPOSITORY / (os.environ.get("CARGO_TARGET_DIR") or "target") / "debug",
-        metavar="DIR",
-        help="the folder with rowctl, rowlock-node and rowlock-api (default: %(default)s)",
-    )
+    add_programs_option(check)
     check.add_argument("--only", action="append", choices=recorded_release.PARTS, help="run this part; repeatable")
     check.add_argument("--full-values", action="store_true", help="print all differences, with complete values")
     record = commands.add_parser(
@@ -44,7 +48,14 @@ def parse_arguments() -> argparse.Namespace:
     )
     record.add_argument("release", metavar="RELEASE", help="the name of the new record, such as a version")
     record.add_argument("--programs", type=Path, required=True, metavar="DIR", help="the release's own programs")
-    record.add_argument("--seed", type=int, default=1, help="varies the names and quantities in the record")
+    rehearse = commands.add_parser(
+        "rehearse",
+        prog="scripts/compat/rehearse",
+        description="Records a build as if it were a release, and checks it against that record, which is not kept.",
+    )
+    add_programs_option(rehearse)
+    for command in (record, rehearse):
+        command.add_argument("--seed", type=int, default=1, help="varies the names and quantities in the record")
     return parser.parse_args()
 
 
@@ -79,6 +90,16 @@ def check(programs: Programs, chosen: list[str], only: list[str] | None, full_va
     print(f"compat: compatible with {names} ({scope}{compared} comparisons, {time.monotonic() - began:.0f} s)")
 
 
+def rehearse(programs: Programs, seed: int, scratch: Path) -> None:
+    record, report = scratch / "rehearsal", Report("rehearsal")
+    (scratch / "recording").mkdir()
+    recording.record(programs, record, seed, scratch / "recording")
+
+    recorded_release.check(programs, record, scratch / "check", recorded_release.PARTS, report)
+    if not report.finish():
+        raise Failure("this build does not pass the checks of its own record")
+
+
 def main() -> int:
     arguments = parse_arguments()
     # The default action would skip the `finally` blocks that stop playgrounds.
@@ -86,14 +107,16 @@ def main() -> int:
         signal.signal(number, signal.default_int_handler)
     programs = Programs(arguments.programs.resolve())
     try:
-        if arguments.command == "record" or arguments.only != ["sources"]:
+        if arguments.command != "check" or arguments.only != ["sources"]:
             programs.require()
         # A record contains this path, and TMPDIR may have a user's name in it.
-        parent = "/tmp" if arguments.command == "record" else None
+        parent = None if arguments.command == "check" else "/tmp"
         with tempfile.TemporaryDirectory(prefix="rowlock-compat-", dir=parent) as folder:
             scratch = Path(folder).resolve()
             if arguments.command == "record":
-                recording.record(programs, arguments.release, arguments.seed, scratch)
+                recording.record_release(programs, arguments.release, arguments.seed, scratch)
+            elif arguments.command == "rehearse":
+                rehearse(programs, arguments.seed, scratch)
             else:
                 check(programs, arguments.releases, arguments.only, arguments.full_values, scratch)
     except (Failure, OSError) as error:

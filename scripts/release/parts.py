@@ -145,6 +145,15 @@ def compat(release: str, job: Job) -> list[Command]:
     return [Command(["scripts/compat/check", release, "--programs", job.site.programs], {"LONG": "1"})]
 
 
+def rehearsal(job: Job) -> list[Command]:
+    return [Command(["scripts/compat/rehearse", "--programs", job.site.programs])]
+
+
+def compat_pieces() -> list[Piece]:
+    releases = sorted(it.name for it in records.RELEASES.iterdir() if it.is_dir())
+    return [*pieces_of(releases, compat), Piece("rehearsal", rehearsal)]
+
+
 def machines(scenario: str, job: Job) -> list[Command]:
     programs = ["--package", job.site.package.deb, "--previous-programs", job.site.previous_release]
     return [Command(["scripts/machines/check", *programs, "--only", f"^{scenario}/", "--keep-going"])]
@@ -202,11 +211,7 @@ PARTS = [
         [Piece(WHOLE, ticket)],
         [needs.ordinary_user],
     ),
-    Part(
-        "compat",
-        "the records of all releases",
-        pieces_of(sorted(it.name for it in records.RELEASES.iterdir() if it.is_dir()), compat),
-    ),
+    Part("compat", "the records of all releases, and a rehearsal of this one's", compat_pieces()),
     Part(
         "upgrade",
         "the rolling upgrade from the previous release, with a rollback",

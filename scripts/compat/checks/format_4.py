@@ -11,7 +11,7 @@ from compat.compare import Finding, expect
 from compat.shop_provider import ShopPayment
 from compat.story.checkouts import SHOP
 from compat.story.linked_orders import RENEWAL
-from compat.story.orchestra import MANAGER, PRICE
+from compat.story.orchestra import DISCOUNT, MANAGER, PRICE
 from compat.story.subscriptions import OWN_FULL, REDUCED
 from compat.timing import MARGIN, TIMEOUT, read_until, wait_for
 
@@ -87,6 +87,13 @@ def reduced_move_is_refunded(session: Session) -> Iterator[Finding]:
     yield from provider_refunds(session, order["charge"], 100 * PRICE)
 
 
+def divided_discount_is_refunded(session: Session) -> Iterator[Finding]:
+    """The seat that stayed was free, so the moved one is worth all that the buyer has paid."""
+    order = session.known["dividedDiscount"]
+    session.post(order["booking"] + "/refund", MANAGER, {"reason": "after the update"})
+    yield from provider_refunds(session, order["charge"], 100 * (2 * PRICE - DISCOUNT))
+
+
 def pending_refunds_are_finished(session: Session) -> Iterator[Finding]:
     """The provider has paid them meanwhile, so none may be requested again."""
     for name, recorded in session.known["shopRefunds"].items():
@@ -109,5 +116,6 @@ STEPS = [
     changed_renewal_is_paid_or_lapses,
     shifted_chargeback_is_reversed,
     reduced_move_is_refunded,
+    divided_discount_is_refunded,
     pending_refunds_are_finished,
 ]

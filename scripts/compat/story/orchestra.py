@@ -8,12 +8,14 @@ from compat.story.client import Story
 from compat.story.organisations import create_organisation
 from compat.story.pages import keep_purchases
 from compat.story.venues import seat_list, venue
-from compat.timing import wait_for
+from compat.timing import rfc3339, wait_for
 from compat.values import Json
 
 MANAGER = "impresario"
 CITY = ("Luzern", "CH", "Europe/Zurich", 47.0502, 8.3093)
 PRICE = 40
+# This is more than the price of one seat, and less than that of two.
+DISCOUNT = 60
 TICKET_TYPES = [{"name": "Adult"}, {"name": "Reduced", "percent": 50}]
 
 
@@ -33,10 +35,10 @@ def scan(story: Story, event: str, code: str, admits: bool) -> None:
         story.refused("POST", "/tickets/redeem", MANAGER, request)
 
 
-def move(story: Story, booking: Json, event: str, count: int) -> Json:
-    """Moves a whole booking and its payment to another date, and returns the new booking."""
+def move(story: Story, booking: Json, event: str, count: int, **more: Json) -> Json:
+    """Moves a booking and its payment to another date, and returns the new booking."""
     held = story.post(f"/events/{event}/bookings", MANAGER, {"seatIds": story.free_seats(event, count)})
-    story.post(at(booking, "/move"), MANAGER, {"toBookingId": held["bookingId"], "carryPayment": True})
+    story.post(at(booking, "/move"), MANAGER, {"toBookingId": held["bookingId"], "carryPayment": True} | more)
     return held
 
 
@@ -120,6 +122,41 @@ def reduced_move(story: Story) -> None:
 
     story["reducedMove"] = {"booking": at(move(story, sale, new, 1)), "charge": sale["paymentId"]}
     story.keep(at(sale, "/purchase"), "listener")
+
+
+def divided_discount(story: Story) -> None:
+    """Of two seats with one discount, one stays and is free. The other moves, and takes the rest of the discount."""
+    old, new = concerts(story, "Partita", 2)
+    story.post(f"/events/{old}/promotions", MANAGER, {"code": "VOUCHER", "perBooking": DISCOUNT})
+    held = story.hold(old, "listener", 2)
+    sale = story.pay(story.post(at(held, "/promotion"), "listener", {"code": "VOUCHER"}), "listener")
+
+    story["dividedDiscount"] = {"booking": at(move(story, sale, new, 1, places=[1])), "charge": sale["paymentId"]}
+    story.refused("POST", at(sale, "/exchange"), MANAGER, {"seatIds": story.free_seats(old, 2)})
+
+
+def new_codes_during_a_chargeback(story: Story) -> None:
+    """The ticket is barred while it gets its new code, and valid again afterwards."""
+    (event,) = concerts(story, "Fugue", 1)
+    sale = story.buy(event, "listener", 1)
+    dispute = {"reference": "stolen-card", "amount": PRICE, "reason": "fraud", "voidTickets": True}
+    story.post(at(sale, "/chargebacks"), MANAGER, dispute)
+    story.post(at(sale, "/new-codes"), "listener")
+    story.post(at(sale, "/chargebacks/stolen-card/reverse"), MANAGER)
+
+    scan(story, event, sale["tickets"][0]["code"], admits=False)
+    scan(story, event, story.get(at(sale), "listener")["tickets"][0]["code"], admits=True)
+
+
+def late_exit(story: Story) -> None:
+    """An offline door uploads an exit from before the visitor's admission, so the visitor stays inside."""
+    (event,) = concerts(story, "Toccata", 1)
+    code = story.buy(event, "listener", 1)["tickets"][0]["code"]
+    story.post("/tickets/redeem", MANAGER, {"code": code, "door": "Foyer"})
+
+    earlier_exit = {"code": code, "door": "Garden", "scannedAt": rfc3339(story.began)}
+    story.refused("POST", "/tickets/leave", MANAGER, earlier_exit)
+    scan(story, event, code, admits=False)
 
 
 def texts_without_meaning(story: Story) -> None:

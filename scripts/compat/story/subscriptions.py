@@ -1,12 +1,14 @@
 """What format 4 adds to seasons: concessions, cards that follow their tickets, changed renewals and shared seats."""
 
+import time
+
 from compat.api import at
 from compat.commands import booking_slot, execute, wire_id
 from compat.story.client import Story
 from compat.story.linked_orders import RENEWAL
 from compat.story.orchestra import CITY, MANAGER, concerts, move, scan
 from compat.story.venues import seat_list, venue
-from compat.timing import DAY, rfc3339
+from compat.timing import DAY, rfc3339, wait_for
 from compat.values import Json, JsonObject
 
 # The prices of all dates together.
@@ -82,7 +84,7 @@ def cards_that_follow(story: Story) -> None:
 
 
 def changed_renewals(story: Story) -> None:
-    """Of three renewals, one is changed and stays open, one is repriced and paid, and one is offered again."""
+    """One renewal is changed, gets a new link and stays open. One is repriced and paid, and one is offered again."""
     # The holds of a withdrawn renewal leave the lists of bookings after a day.
     events = concerts(story, "Chamber", 3, lapses=DAY)
     season = create_season(story, "Chamber music", events)
@@ -109,6 +111,12 @@ def changed_renewals(story: Story) -> None:
     again = {"again": True, "ownDeadline": True, "subscribers": subscribers[2:]}
     story.post(season + "/renewals", MANAGER, deadline | again)
     story.post(season + "/reminders", MANAGER, {"bookingId": changing["bookingId"]})
+
+    offered_link = story.playground.mailed(changing["email"], r"/orders/([^\s/?#]+)")
+    story.callers["forwarded offer"] = {"secret": offered_link}
+    story.callers["renewed link"] = {"secret": story.post(at(changing, "/new-codes"), "forwarded offer")["orderToken"]}
+    story.refused("GET", at(changing, "/season"), "forwarded offer", until=story.until(RENEWAL))
+    story.keep(at(changing, "/season"), "renewed link", story.until(RENEWAL))
 
     seat = story.get(at(changing), MANAGER)["seats"][0]["id"]
     story["changedRenewal"] = {"season": season, "booking": at(changing), "seat": seat}
@@ -141,6 +149,22 @@ def shared_seats(story: Story) -> None:
     story.keep(at(held, "/season"), "listener")
     for season in (whole, half):
         keep_season(story, season)
+
+
+def date_that_only_the_desk_sells(story: Story) -> None:
+    """The desk sells all dates of a season, although the online sale of the first has ended."""
+    events = concerts(story, "Matinee", 3)
+    season, first = create_season(story, "Matinees", events), f"/events/{events[0]}"
+    story.put(first + "/sale-end", MANAGER, {"saleEndDate": rfc3339(time.time() + 2), "deskSaleEndDate": story.date()})
+    wait_for("the end of a sale", lambda: story.get(first, MANAGER)["status"] == "ENDED")
+
+    cart = {"seatIds": story.get(season + "/seats?atDesk=true", MANAGER)["availableSeatIds"][:1]}
+    held = story.post(season + "/desk-bookings", MANAGER, cart)
+    story.post(at(held, "/confirm-direct"), MANAGER, {"tender": "cash", "amount": FULL, "reference": "till 1"})
+
+    (card,) = story.get(at(held, "/season"), MANAGER)["cards"]
+    scan(story, events[0], card["code"], admits=True)
+    keep_season(story, season)
 
 
 def deleted_season(story: Story) -> None:
