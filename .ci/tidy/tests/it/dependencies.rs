@@ -66,9 +66,9 @@ const ARROWS: &[(&str, &str)] = &[
     ("jepsen-real", "proto tls client types core raft-store api-app api-testing cluster-admin cluster-backup
          jepsen-base jepsen-checker jepsen-report jepsen-workload"),
     ("jepsen-model", "proto types core api-payments jepsen-base jepsen-checker jepsen-workload"),
-    ("jepsen-fuzz", "proto tls client types core raft-store node api-base api-payments api-search api-documents api-app
-         api-http api-routes api-testing cluster-base cluster-admin cluster-feeds cluster-import jepsen-base
-         jepsen-checker jepsen-report jepsen-workload"),
+    ("jepsen-fuzz", "proto tls client types core raft-store node api-base api-domain api-payments api-search api-documents
+         api-app api-http api-routes api-testing cluster-base cluster-admin cluster-backup cluster-feeds cluster-import
+         jepsen-base jepsen-checker jepsen-report jepsen-workload"),
     ("jepsen", "proto jepsen-base jepsen-checker jepsen-report jepsen-workload jepsen-sim jepsen-real jepsen-model
          jepsen-fuzz"),
 ];

@@ -1,6 +1,6 @@
 //! Decoders of data that comes over HTTP: request bodies, and webhooks of payment providers.
 
-use std::sync::OnceLock;
+use std::sync::{LazyLock, OnceLock};
 use std::time::Duration;
 
 use api_base::secret::Secret;
@@ -19,6 +19,9 @@ use super::{Checked, must};
 const NOWHERE: &str = "http://127.0.0.1:9";
 const NOW_S: u64 = 1_700_000_000;
 const SIGNED: &str = r#"{"id":"evt_1"}"#;
+const PAYPAL_EVENT: &str = r#"{"event_type":"CHECKOUT.ORDER.APPROVED","resource":{"id":"5O1"}}"#;
+const PAYPAL_HEADERS: &str =
+    "69cd13f0|2026-11-24T19:30:00Z|AAAA|http://127.0.0.1:9/v1/notifications/certs/CERT-1";
 
 /// The examples of the OpenAPI document.
 pub(super) fn bodies() -> Vec<Vec<u8>> {
@@ -52,20 +55,22 @@ pub(super) fn provider_webhooks() -> Vec<Vec<u8>> {
     provider_webhooks.map(|notice| notice.to_string().into_bytes()).into()
 }
 
+/// PayPal's signatures are checked only if there is a `webhook_id`.
+fn paypal_with(webhook_id: &str) -> PayPal {
+    let config = paypal::Config {
+        url: NOWHERE.to_owned(),
+        client_id: String::new(),
+        secret: Secret::new(""),
+        return_url: String::new(),
+        webhook_id: webhook_id.to_owned(),
+        call_time_max: Duration::ZERO,
+    };
+    PayPal::new(config).expect("a client that needs no roots")
+}
+
 fn providers() -> &'static (Stripe, PayPal) {
     static PROVIDERS: OnceLock<(Stripe, PayPal)> = OnceLock::new();
-    PROVIDERS.get_or_init(|| {
-        let config = paypal::Config {
-            url: NOWHERE.to_owned(),
-            client_id: String::new(),
-            secret: Secret::new(""),
-            return_url: String::new(),
-            webhook_id: String::new(),
-            call_time_max: Duration::ZERO,
-        };
-        let paypal = PayPal::new(config).expect("a client that needs no roots");
-        (stripe_at(NOWHERE, false), paypal)
-    })
+    PROVIDERS.get_or_init(|| (stripe_at(NOWHERE, false), paypal_with("")))
 }
 
 /// Reads the input as a webhook of each provider; for Stripe, with a valid signature and without one.
@@ -84,12 +89,19 @@ pub(super) fn signatures() -> Vec<Vec<u8>> {
     let good = signature(WEBHOOK_SECRET, NOW_S, SIGNED);
     let other = signature("another", NOW_S, SIGNED);
     let two = other.replace("t=", "v0=00,t=") + &good.replace("t=", ",t=");
-    vec![good.into_bytes(), two.into_bytes()]
+    // Invalid seeds are left out, so PayPal's headers lie in a field that Stripe's parser ignores.
+    let with_paypal = format!("{good},v0={PAYPAL_HEADERS}");
+    [good, two, with_paypal].map(String::into_bytes).into()
 }
 
 /// Checks that nobody can make a valid header out of others without the secret.
 pub(super) fn signed(input: &[u8]) -> Checked {
+    static PAYPAL: LazyLock<PayPal> = LazyLock::new(|| paypal_with("1JE"));
     let Ok(header) = std::str::from_utf8(input) else { return Ok(false) };
+
+    let by_paypal = PAYPAL.parse_webhook(PAYPAL.name(), header, PAYPAL_EVENT.as_bytes(), NOW_S);
+    must(by_paypal.is_err(), "a signature was accepted without its certificate")?;
+
     if check(&[Secret::new(WEBHOOK_SECRET)], header, SIGNED.as_bytes(), NOW_S).is_err() {
         return Ok(false);
     }

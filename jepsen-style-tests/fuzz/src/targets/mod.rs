@@ -4,6 +4,7 @@
 //! - [`wire`]: what clients and nodes send one another
 //! - [`http`]: bodies of requests, webhooks of payment providers
 //! - [`files`]: seating plans, tickets, tokens, archives, histories
+//! - [`backups`]: the manifest of a backup
 //! - [`tables`]: lists of orders, guests, subscribers and events; workbooks
 //! - [`text`]: settings, query strings, headers, ids, secrets, values of fields
 //! - [`replies`]: what brokers and nodes answer to `rowctl`
@@ -12,6 +13,7 @@
 //! - A target takes any input without a panic, and says if it was valid.
 //! - A valid input is encoded to the same bytes if its format has one form, and to an equal value if it has several.
 
+mod backups;
 mod files;
 mod http;
 mod replies;
@@ -81,6 +83,12 @@ pub(super) const ALL: &[Target] = &[
         form: Form::JsonLines,
         seeds: files::histories,
         check: files::history,
+    },
+    Target {
+        name: "manifest",
+        form: Form::Json,
+        seeds: backups::manifests,
+        check: backups::manifest,
     },
     bytes("table-encoding", tables::encoded_tables, tables::encoded_table),
     bytes("cell", tables::cells, tables::cell),

@@ -12,6 +12,8 @@ use api_app::delivery::webhook_sender::parse_retry_after_s;
 use api_app::limits::address::{Network, resolve_forwarded};
 use api_app::limits::rate_limit::{QuotaSetting, StoreConfig};
 use api_app::money::payment::refund_note::Note;
+use api_app::organisations;
+use api_app::pictures::Picture;
 use api_app::shops::recovery::Cursor;
 use api_base::i18n::Language;
 use api_base::money::Decimal;
@@ -20,20 +22,23 @@ use api_base::position::position;
 use api_base::query::Query;
 use api_base::secret::Secret;
 use api_base::time;
+use api_domain::places::AreaId;
 use api_http::{bearer, cache, card_in_text, gzip};
+use api_routes::orders::user_bookings;
 use api_search::SearchQuery;
 use http::{HeaderMap, HeaderName, HeaderValue};
 use rowlock_client::plan::csv::ColumnMapping;
 use rowlock_client::plan::prices::PriceRule;
 use rowlock_client::plan::table::Mapping;
 use rowlock_client::plan::{orders, season};
+use rowlock_cluster_backup::time::At;
 use rowlock_cluster_base::socket::Server;
 use rowlock_cluster_import::sale::SaleRule;
 use rowlock_cluster_import::venue_rule::VenueRule;
 use rowlock_node::config::{ClusterId, Peers};
 use rowlock_proto::log::Filter;
 use rowlock_proto::lost_sales::LostSale;
-use rowlock_proto::{BookingId, BookingReference, EventId, SeatId};
+use rowlock_proto::{BookingId, BookingReference, EventId, OrganisationId, SeatId};
 use rowlock_tls::RevokedName;
 use rowlock_tls::token::Token;
 
@@ -62,6 +67,7 @@ pub(super) fn settings() -> Vec<Vec<u8>> {
         "base=90,step=-10",
         "90d-before",
         "Main Hall=2000;Studio=99",
+        "2026-12-21T14:02:00[Europe/Berlin]",
     ])
 }
 
@@ -82,6 +88,7 @@ pub(super) fn setting(input: &[u8]) -> Checked {
         parses::<PriceRule>,
         parses::<SaleRule>,
         parses::<VenueRule>,
+        parses::<At>,
     ];
     Ok(any_accepts(PARSERS, input))
 }
@@ -156,8 +163,8 @@ pub(super) fn header_list(input: &[u8]) -> Checked {
 
 pub(super) fn ids() -> Vec<Vec<u8>> {
     let event = EventId(u128::MAX / 3);
-    let ids =
-        [event.to_string(), SeatId::new(event, 11).to_string(), "BKG-0123456789AB".to_owned()];
+    let (seat, area) = (SeatId::new(event, 11).to_string(), AreaId::new(event, 2).to_string());
+    let ids = [event.to_string(), seat, area, "BKG-0123456789AB".to_owned()];
     ids.map(String::into_bytes).into()
 }
 
@@ -167,6 +174,7 @@ pub(super) fn id(input: &[u8]) -> Checked {
     let accepted = [
         round_trips::<EventId>(text)?,
         round_trips::<SeatId>(text)?,
+        round_trips::<AreaId>(text)?,
         round_trips::<BookingReference>(text)?,
     ];
     Ok(accepted.contains(&true))
@@ -216,6 +224,9 @@ pub(super) fn fields() -> Vec<Vec<u8>> {
         "card 4242 4242 4242 4242",
         "0,2/4",
         &format!("{event}.{booking}"),
+        &format!("1700000000000.{booking}"),
+        &format!("2.{}", OrganisationId(5)),
+        "000102030405060708090a0b0c0d0e0f-1200x630.jpg",
         &format!("open pi_1 {booking} 7950 EUR 1700000000000 a note"),
     ])
 }
@@ -233,6 +244,9 @@ pub(super) fn field(input: &[u8]) -> Checked {
         card_in_text,
         |text| Note::parse(text).is_some(),
         parses::<Cursor>,
+        |text| user_bookings::parse_cursor(text).is_ok(),
+        |text| organisations::parse_cursor(text, 3).is_ok(),
+        |text| Picture::parse(text).is_some(),
         |text| LostSale::decode("0", text).is_some(),
     ];
     Ok(any_accepts(PARSERS, input))
