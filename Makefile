@@ -7,7 +7,7 @@
 # What a shop runs.
 PROGRAMS = -p rowlock-node -p rowlock-api-server -p rowlock-cluster
 FLAGS =
-# `PGO=1` also optimises the servers with a profile, for releases and published figures. It builds them twice.
+# `PGO=1` also optimises the servers with a profile. It builds them twice.
 PGO ?= 0
 OPTIMISE = $(FLAGS) PGO=$(PGO) scripts/build-optimised
 OPTIMISE_TOOLS = $(if $(filter 1,$(PGO)),optimise)
