@@ -349,7 +349,7 @@ fn removed_machine_loses_copies_of_its_keys_and_names_other_secrets() {
     assert_eq!(host.run("find etc/machine-a -type f").stdout, "etc/machine-a/api.env.replaced-1\n");
 }
 
-/// With more arenas, a node's memory does not level off.
+/// With more arenas, a node keeps more of the memory that RocksDB has freed.
 #[test]
 fn unit_and_image_give_a_node_one_malloc_arena() {
     let unit = include_str!("../../../deploy/systemd/rowlock-node.service");
