@@ -2,6 +2,7 @@
 //!
 //! Each is locked while its process lives. The code handles these failures:
 //! - The process is killed, or the machine stops: the next run finds the directory unlocked, and deletes it.
+//! - A child outlives it, and still writes to the directory: the child has inherited the lock, so a later run deletes it.
 //! - It is killed before it marks the directory: that stays, but is empty.
 //! - It is killed while it deletes a directory: the mark goes last, so the next run finishes the work.
 //! - A sweep meets a directory that is not locked yet, or is of an earlier release, which takes no locks: only a
@@ -16,6 +17,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 use rowlock_cluster_base::reporter::Reporter;
 use tempfile::TempDir;
 
@@ -51,7 +53,11 @@ pub fn private_dir(scratch: &Path) -> anyhow::Result<PrivateDir> {
         let mut builder = tempfile::Builder::new();
         builder.prefix(PREFIX).permissions(Permissions::from_mode(0o700));
         let dir = builder.tempdir_in(scratch)?;
+
+        // Without close-on-exec, child processes share the lock.
         let lock = File::open(dir.path())?;
+        fcntl(&lock, FcntlArg::F_SETFD(FdFlag::empty()))?;
+
         // Some network file systems can't lock a directory.
         if lock.try_lock().is_ok() {
             File::create(dir.path().join(MARK))?;

@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::path::Path;
+use std::process::{Command, Stdio};
 use std::time::SystemTime;
 
 use rowlock_cluster_backup::source::scratch::{
@@ -50,4 +51,22 @@ fn directory_keeps_its_mark_until_its_data_is_deleted() {
     assert_eq!(Vec::from_iter(left), [MARK]);
     drop(dir);
     assert_eq!(fs::read_dir(scratch.path()).unwrap().count(), 0);
+}
+
+/// If the directory were deleted, the child would make it again, with no mark and readable by all.
+#[test]
+fn directory_of_a_killed_run_is_kept_while_its_child_still_works() {
+    let scratch = tempfile::tempdir().unwrap();
+    let dir = private_dir(scratch.path()).unwrap();
+    let mut reader = Command::new("sh");
+    let mut child = reader.args(["-c", "read line"]).stdin(Stdio::piped()).spawn().unwrap();
+
+    // Under another name, the directory outlasts its owner, as it does after a kill.
+    let left = scratch.path().join(format!("{PREFIX}killed"));
+    fs::rename(dir.path(), &left).unwrap();
+    drop(dir);
+    sweep(scratch.path(), Reporter::SILENT);
+
+    child.wait().unwrap();
+    assert!(left.join(MARK).exists());
 }
