@@ -122,7 +122,7 @@ async fn await_disk_low(
             tokio::time::sleep(POLL).await;
         }
     };
-    let state = if is_low { "full" } else { "free again" };
+    let state = if is_low { "full" } else { "free" };
     let silent =
         |_| Error::Found(format!("node {node} does not report its disk as {state} {when}"));
     tokio::time::timeout(ALARM_MAX, reported).await.map_err(silent)
@@ -131,6 +131,9 @@ async fn await_disk_low(
 /// The node must go on and raise its alarm, also after a start on the full disk, and recover by itself.
 pub(super) async fn fill(cluster: &mut Cluster, aim: &Aim) -> Targets {
     let node = aim.at(0);
+    // The fault before may have just restarted it. A node whose disk fills while it starts may wait for room instead.
+    await_disk_low(cluster, node, false, "before it is filled").await?;
+
     let survived = async {
         // If this fails halfway, the space must be given back too.
         cluster.disk(node)?.fill()?;
@@ -146,7 +149,7 @@ pub(super) async fn fill(cluster: &mut Cluster, aim: &Aim) -> Targets {
     let survived = survived.await;
     cluster.disk(node)?.free()?;
     survived?;
-    await_disk_low(cluster, node, false, "without a restart").await?;
+    await_disk_low(cluster, node, false, "again without a restart").await?;
     Ok(vec![node])
 }
 
