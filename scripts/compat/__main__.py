@@ -11,6 +11,7 @@ from pathlib import Path
 
 from compat import exceptions, recording, records
 from compat.checks import first_release, recorded_release
+from compat.commands import require_buf
 from compat.errors import Failure
 from compat.programs import Programs
 from compat.report import Report
@@ -109,6 +110,7 @@ def main() -> int:
     try:
         if arguments.command != "check" or arguments.only != ["sources"]:
             programs.require()
+            require_buf()
         # A record contains this path, and TMPDIR may have a user's name in it.
         parent = None if arguments.command == "check" else "/tmp"
         with tempfile.TemporaryDirectory(prefix="rowlock-compat-", dir=parent) as folder:

@@ -16,9 +16,17 @@ from compat.values import JsonObject
 DIGITS = str.maketrans("0123456789abcdefghjkmnpqrstvwxyz", "0123456789abcdefghijklmnopqrstuv")
 ENTRIES_MAX = 1000
 SLOTS = 4096
+BUF = [str(REPOSITORY / ".ci/tool"), "buf"]
 # Commands that contain another, by their cluster version. They have no line in the table of commands, and a log lists
 # them under the inner command's name, so only their details show them.
 WRAPPERS = {"WithSharedSeats": 4}
+
+
+def require_buf() -> None:
+    """Without it, the steps that send commands would fail minutes later, and count against the build."""
+    done = subprocess.run([*BUF, "--version"], capture_output=True, text=True, timeout=TIMEOUT, env=environment())
+    if done.returncode:
+        raise Failure(done.stderr.strip().removeprefix("error: "))
 
 
 def bits(text: str) -> int:
@@ -58,7 +66,7 @@ def call(playground: Playground, slot: int, body: JsonObject) -> JsonObject:
         "key": certs / "api-playground.key",
         "data": json.dumps({"slot": slot, "timeoutMs": 10_000} | body),
     }
-    buf = [str(REPOSITORY / ".ci/tool"), "buf", "curl", *(f"--{flag}={value}" for flag, value in flags.items())]
+    buf = [*BUF, "curl", *(f"--{flag}={value}" for flag, value in flags.items())]
 
     def leader_accepts() -> JsonObject | None:
         for node in (it for it in range(3) if playground.is_running(f"node-{it + 1}")):

@@ -41,9 +41,12 @@ def tools(group: str) -> Condition:
 BUILD_TOOLS, FAULT_TOOLS, MACHINE_TOOLS, BENCH_TOOLS = map(tools, ["build", "jepsen", "machines", "bench"])
 
 
-def node(site: Site) -> str | None:
-    done = site.attempt(".ci/tool", "node", "--version")
-    return done.stderr.strip().removeprefix("error: ") if done.returncode else None
+def tool(name: str) -> Condition:
+    def condition(site: Site) -> str | None:
+        done = site.attempt(".ci/tool", name, "--version")
+        return done.stderr.strip().removeprefix("error: ") if done.returncode else None
+
+    return condition
 
 
 def script(path: str) -> Condition:

@@ -211,7 +211,7 @@ PARTS = [
         [Piece(WHOLE, ticket)],
         [needs.ordinary_user],
     ),
-    Part("compat", "the records of all releases, and a rehearsal of this one's", compat_pieces()),
+    Part("compat", "the records of all releases, and a rehearsal of this one's", compat_pieces(), [needs.tool("buf")]),
     Part(
         "upgrade",
         "the rolling upgrade from the previous release, with a rollback",
@@ -255,7 +255,7 @@ PARTS = [
         [Piece(str(it + 1), simulation, verdicts.simulation, fresh_seed) for it in range(minimums.SIMULATION_PIECES)],
         builds=[needs.SUITE],
     ),
-    Part("matrix", "the whole purchase matrix", matrix_pieces(), [needs.node], [needs.MATRIX]),
+    Part("matrix", "the whole purchase matrix", matrix_pieces(), [needs.tool("node")], [needs.MATRIX]),
     Part(
         "cargo-install",
         "the programs from `cargo install --git` sell a ticket",

@@ -2,14 +2,18 @@
 
 import os
 import re
+import subprocess
 import unittest
 from pathlib import Path
 from unittest import mock
+
+from compat.errors import Failure
 
 from release import minimums, parts, site
 from release.__main__ import ROOT
 from release.package import Package
 from release.parts import PARTS, Job
+from release.runner import require_conditions
 
 RESULTS = Path("/results")
 SITE = site.Site(ROOT, RESULTS, Package(RESULTS / "a.tar.gz", RESULTS / "a.deb", "", ""), "")
@@ -67,6 +71,16 @@ class Parts(unittest.TestCase):
 
         wanted = re.findall(r"scripts/[\w-]+", recipe) + re.findall(r"\$\(OPTIMISE\) (.*)", recipe)[0].split()
         self.assertEqual(set(wanted) - {str(word) for command in commands for word in command.words}, set())
+
+    def test_the_records_are_not_checked_without_buf(self):
+        absent = subprocess.CompletedProcess([], 1, "", "error: buf 1.76 or later is missing. Run: make tools\n")
+        with (
+            mock.patch.object(site.Site, "attempt", return_value=absent) as attempt,
+            self.assertRaisesRegex(Failure, "compat: buf 1.76 or later is missing. Run: make tools"),
+        ):
+            require_conditions(SITE, [BY_NAME["compat"]])
+
+        attempt.assert_called_once_with(".ci/tool", "buf", "--version")
 
     def test_variables_that_select_cases_or_programs_do_not_reach_a_command(self):
         variables = {"CELLS": "Single", "ROWLOCK_BIN": "target/debug", "ROWLOCK_TOOLS": "/tools"}
