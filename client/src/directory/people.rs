@@ -70,7 +70,11 @@ impl Client {
 
     /// The user that stands for an address; `None`: nothing was bought with it.
     pub async fn guest(&self, email: &str) -> Result<Option<UserId>, Error> {
-        match self.user_by_email(&guest_name(email)).await {
+        self.user_named(&guest_name(email)).await
+    }
+
+    async fn user_named(&self, name: &str) -> Result<Option<UserId>, Error> {
+        match self.user_by_email(name).await {
             Ok(found) => Ok(Some(found.value.id)),
             Err(Error::Refused(_)) => Ok(None),
             Err(error) => Err(error),
@@ -95,7 +99,7 @@ impl Client {
     }
 
     /// Creates the user to whom `sender` can transfer this version of a ticket, for an address without an account. A
-    /// repeat returns the same user.
+    /// repeat returns the same user, also if the cluster's upgrade was finalised in between.
     pub async fn add_friend(
         &self,
         ticket: TicketId,
@@ -105,11 +109,17 @@ impl Client {
     ) -> Result<UserId, Error> {
         let address = key::normal_email(address);
         let name = format!("{ticket} {version} {:032x}", address_hash(&address));
+        let legacy_name = legacy::friend_name(ticket, version, sender, &address);
+
         let shard = self.shard_of(key::email_slot(&name));
-        if self.cluster_version(shard).await? >= ClusterVersion::V3 {
-            self.add_user(name, Some(UserKind::Friend { sender, address })).await
-        } else {
-            self.add_user(legacy::friend_name(ticket, version, sender, &address), None).await
+        if self.cluster_version(shard).await? < ClusterVersion::V3 {
+            return self.add_user(legacy_name, None).await;
+        }
+
+        match self.user_named(&legacy_name).await? {
+            // If both exist, the legacy user is from a delayed attempt, and its repeat has returned the other.
+            Some(legacy_user) => Ok(self.user_named(&name).await?.unwrap_or(legacy_user)),
+            None => self.add_user(name, Some(UserKind::Friend { sender, address })).await,
         }
     }
 

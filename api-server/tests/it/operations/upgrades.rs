@@ -1,5 +1,8 @@
 //! An API server on a cluster whose upgrade is not finalised yet.
 
+use api_domain::legacy;
+use rowlock_client::key::{request_key, user_id_for_email};
+use rowlock_client::types::{TicketId, User, UserId};
 use rowlock_proto::ShardId;
 use rowlock_proto::version::ClusterVersion;
 
@@ -24,4 +27,33 @@ async fn client_reports_the_version_in_force_before_and_after_finalising() {
     cluster.finalize().await;
     assert_eq!(cluster.cluster_version(ShardId(0)).await, Ok(ClusterVersion::NEWEST));
     assert_eq!(Cluster::new().cluster_version(ShardId(0)).await, Ok(ClusterVersion::NEWEST));
+}
+
+const TICKET: TicketId = TicketId(1);
+const SENDER: UserId = UserId(7);
+const ADDRESS: &str = "bert@example.com";
+
+#[tokio::test]
+async fn friend_who_is_added_again_after_finalising_is_the_same_user() {
+    for version in [ClusterVersion::V1, ClusterVersion::V2] {
+        let cluster = Cluster::at_version(version);
+        let friend = cluster.add_friend(TICKET, 0, SENDER, ADDRESS).await.unwrap();
+
+        cluster.finalize().await;
+
+        assert_eq!(cluster.add_friend(TICKET, 0, SENDER, "Bert@example.com").await, Ok(friend));
+        assert_ne!(cluster.add_friend(TICKET, 1, SENDER, ADDRESS).await.unwrap(), friend);
+    }
+}
+
+#[tokio::test]
+async fn friend_stays_the_same_user_if_an_attempt_from_before_finalising_arrives_late() {
+    let cluster = Cluster::new();
+    let friend = cluster.add_friend(TICKET, 0, SENDER, ADDRESS).await.unwrap();
+
+    let name = legacy::friend_name(TICKET, 0, SENDER, ADDRESS);
+    let late = user_id_for_email(&name);
+    cluster.register_user(late, User::named(&name), late, request_key()).await.unwrap();
+
+    assert_eq!(cluster.add_friend(TICKET, 0, SENDER, ADDRESS).await, Ok(friend));
 }

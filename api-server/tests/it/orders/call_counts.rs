@@ -51,9 +51,9 @@ const LIMITS: [(Operation, usize); 15] = [
     (DeskPayout, 3),
     // The order and the exchange; the event and the ledger for the response.
     (Exchange, 4),
-    // The link, the order, the event, the rule for transfers twice, a search for an account and the cluster version; then
-    // adding the friend, indexing them, and the transfer.
-    (Transfer, 10),
+    // The link, the order, the event, the rule for transfers twice, a search for an account, the cluster version, and a
+    // search for a friend from before version 3; then adding the friend, indexing them, and the transfer.
+    (Transfer, 11),
     // The link, and the order.
     (Export, 2),
     // The link, the order, two searches for linked orders, the queued emails, the buyer, and two calls to look for the
