@@ -11,7 +11,7 @@ use std::time::Duration;
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rowlock_client::engine::{
-    BoxError, Customer, Engine, Error, Paid, Payment, Provider, Refund, Status,
+    BoxError, Customer, Engine, Error, Paid, Payment, Provider, Recovered, Refund, Status,
 };
 use rowlock_jepsen_base::sync::lock;
 use rowlock_jepsen_checker::Violation;
@@ -101,14 +101,17 @@ async fn ask<V: Debug>(
     answer
 }
 
-/// Recovers, and returns the orders whose money is wrong. Fails while anything is open.
+/// Recovers, and returns the orders whose money is wrong. Fails while any order of `event` is open.
 async fn audit(
     engine: &Engine,
     event: EventId,
     banks: &[Arc<Bank>; 2],
 ) -> Result<Vec<Violation>, rowlock_client::Error> {
     for bank in banks {
-        let open = engine.recover(&**bank).await?.open;
+        // An attempt without a payment is listed for every provider, and other workloads may leave one open.
+        let Recovered { mut open, orders, .. } = engine.recover(&**bank).await?;
+        open.retain(|&id| orders.iter().any(|order| order.id == id && order.event == event));
+
         if let Some(&id) = open.first() {
             // The real clock is of no use here, and only a command advances that of an idle shard.
             drop(engine.order(Customer::ANY, id).await?.release().await);
