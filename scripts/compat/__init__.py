@@ -3,6 +3,7 @@
 The package uses the standard library only, and reaches the programs as a user does: by their command lines and HTTP.
 
     story/, recording.py               make the record of a release
+    upgraded.py                        records and checks data that a later release has finalised and written to
     releases/, records.py              the records, their checksums and their file formats
     checks/                            open a record with the build under test
     compare.py, answers.py             what counts as a difference in a value and in an HTTP answer

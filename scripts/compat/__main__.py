@@ -9,7 +9,7 @@ import time
 import unittest
 from pathlib import Path
 
-from compat import exceptions, recording, records
+from compat import exceptions, recording, records, upgraded
 from compat.checks import first_release, recorded_release
 from compat.commands import require_buf
 from compat.errors import Failure
@@ -47,7 +47,7 @@ def parse_arguments() -> argparse.Namespace:
         prog="scripts/compat/record",
         description="Records what a release stores and answers into scripts/compat/releases, and pins the files.",
     )
-    record.add_argument("release", metavar="RELEASE", help="the name of the new record, such as a version")
+    record.add_argument("release", metavar="RELEASE", help="the release's commit, or OLD-to-NEW for upgraded data")
     record.add_argument("--programs", type=Path, required=True, metavar="DIR", help="the release's own programs")
     rehearse = commands.add_parser(
         "rehearse",
@@ -78,8 +78,10 @@ def check(programs: Programs, chosen: list[str], only: list[str] | None, full_va
     all_parts = recorded_release.PARTS if os.environ.get("LONG") else recorded_release.USUAL_PARTS
     failed = []
     for report in reports:
+        is_upgraded = upgraded.SEPARATOR in report.release
         run = first_release.check if report.release == first_release.NAME else recorded_release.check
-        runs_all = chosen or os.environ.get("LONG") or report.release == records.newest_release()
+        run = upgraded.check if is_upgraded else run
+        runs_all = chosen or os.environ.get("LONG") or is_upgraded or report.release == records.newest_release()
         parts = only or (all_parts if runs_all else PARTS_OF_OLDER_RELEASES)
         run(programs, records.RELEASES / report.release, scratch / report.release, parts, report)
         if not report.finish(is_complete=parts == all_parts):
@@ -89,6 +91,15 @@ def check(programs: Programs, chosen: list[str], only: list[str] | None, full_va
     names, compared = ", ".join(it.release for it in reports), sum(it.compared for it in reports)
     scope = f"only {', '.join(only)}; " if only else ""
     print(f"compat: compatible with {names} ({scope}{compared} comparisons, {time.monotonic() - began:.0f} s)")
+
+
+def record(programs: Programs, release: str, seed: int, scratch: Path) -> None:
+    to = recording.folder_for(release)
+    if upgraded.SEPARATOR in release:
+        upgraded.record(programs, to, scratch)
+    else:
+        recording.record(programs, to, seed, scratch)
+    records.pin(release)
 
 
 def rehearse(programs: Programs, seed: int, scratch: Path) -> None:
@@ -116,7 +127,7 @@ def main() -> int:
         with tempfile.TemporaryDirectory(prefix="rowlock-compat-", dir=parent) as folder:
             scratch = Path(folder).resolve()
             if arguments.command == "record":
-                recording.record_release(programs, arguments.release, arguments.seed, scratch)
+                record(programs, arguments.release, arguments.seed, scratch)
             elif arguments.command == "rehearse":
                 rehearse(programs, arguments.seed, scratch)
             else:

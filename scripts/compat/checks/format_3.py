@@ -10,7 +10,7 @@ from compat.story import own_shop
 from compat.story.linked_orders import RENEWAL
 from compat.story.own_shop import SHOP
 from compat.story.recovery import postpone
-from compat.timing import MARGIN, wait_for
+from compat.timing import DAY, MARGIN, wait_for
 from compat.webhooks import NOWHERE, is_signed, message_shapes, receiver, receiver_url
 
 
@@ -65,7 +65,10 @@ def lost_sales_are_listed(session: Session) -> Iterator[Finding]:
     """A restore appends the sales that followed its backup."""
     recorded = session.known["lostSales"]
     listed = session.playground.lost_sales()
-    yield from differences(recorded, listed[: len(recorded)], "lost sales")
+
+    # The recorded sale is of a released hold. Its places are unknown once that has been collected.
+    ignored = frozenset() if session.is_younger(DAY) else frozenset({"places"})
+    yield from differences(recorded, listed[: len(recorded)], "lost sales", ignored)
 
 
 def shop_webhooks_are_the_same(session: Session) -> Iterator[Finding]:
