@@ -16,10 +16,12 @@ impl ClusterVersion {
     pub const V2: Self = Self(2);
     /// The commands, records and rules of Rowlock 0.2.0.
     pub const V3: Self = Self(3);
-    /// The commands, records and rules of Rowlock 0.3.0. Earlier versions are released, and never change.
+    /// The commands, records and rules of Rowlock 0.3.0.
     pub const V4: Self = Self(4);
+    /// The commands, records and rules of Rowlock 0.4.0. Earlier versions are released, and never change.
+    pub const V5: Self = Self(5);
     /// The newest version that this build supports.
-    pub const NEWEST: Self = Self::V4;
+    pub const NEWEST: Self = Self::V5;
 
     /// Returns the version with this number. 0 is version 1, whose programs send no number.
     pub const fn of(number: u32) -> Self {

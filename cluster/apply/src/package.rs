@@ -13,7 +13,7 @@ use rowlock_proto::version::ClusterVersion;
 use sha2::{Digest as _, Sha256};
 
 /// The newest cluster version of each release before this one, by its first two numbers.
-const EARLIER_RELEASES: [((u64, u64), u32); 2] = [((0, 1), 2), ((0, 2), 3)];
+const EARLIER_RELEASES: [((u64, u64), u32); 3] = [((0, 1), 2), ((0, 2), 3), ((0, 3), 4)];
 
 /// The three numbers of a version such as `0.3.0~git202612211402.3f9a12c`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

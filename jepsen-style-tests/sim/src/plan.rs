@@ -375,9 +375,10 @@ impl Plan {
         self.steps.sort_by_key(|step| step.at);
         let finalize_from = if random.random() { Duration::ZERO } else { at };
         let from = match random.random() {
-            (true, _) => ClusterVersion::V1,
-            (false, true) => ClusterVersion::V2,
-            (false, false) => ClusterVersion::V3,
+            (true, true) => ClusterVersion::V1,
+            (true, false) => ClusterVersion::V2,
+            (false, true) => ClusterVersion::V3,
+            (false, false) => ClusterVersion::V4,
         };
         Self { versions: Versions::Upgraded { from, finalize_from }, ..self }
     }

@@ -3,7 +3,7 @@
 //! A new command needs one line there, and nothing in the core's codec or in the node:
 //!
 //! ```text
-//! code "name" tag => Variant { fields in stored order } since V4, growth, event, rows;
+//! code "name" tag => Variant { fields in stored order } since V5, growth, event, rows;
 //! ```
 //!
 //! - A change names its command by `code` and `name`.
