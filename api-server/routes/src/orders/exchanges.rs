@@ -31,7 +31,7 @@ pub(crate) struct NewExchange {
     /// New seats, by id. Seats that are given back can be among them.
     #[schema(min_items = 1, max_items = 100)]
     seat_ids: Option<Vec<String>>,
-    /// Names of ticket types, one for each of `seatIds`. If omitted, all seats get the event's first ticket type.
+    /// Names of ticket types, one for each of `seatIds`. If omitted, each seat gets the type of the place that it replaces.
     ticket_types: Option<Vec<String>>,
     /// Lets the server choose new seats.
     best_available: Option<BestAvailable>,
@@ -77,7 +77,9 @@ impl NewExchange {
 /// is refused and `difference` has the amount, unless an organiser states in `paid` how the difference was paid at the
 /// desk.
 ///
-/// To change the ticket type of a seat, exchange it for the same seat with another value in `ticketTypes`.
+/// A new place without a ticket type gets the type of the place that it replaces: the same seat, or else the next one that
+/// is given back. If the number of places changes, and their types don't follow from the old ones, `ticketTypes` is
+/// required. To change the ticket type of a seat, exchange it for the same seat with another value in `ticketTypes`.
 ///
 /// The tickets of the old places become void, and the new places get new tickets. If an old ticket was transferred, its
 /// holder gets the new one. A hold keeps its expiry time. Only organisers can exchange complimentary tickets or other

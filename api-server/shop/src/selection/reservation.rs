@@ -202,7 +202,8 @@ impl Reservation {
     }
 }
 
-/// Exchanges all places of a hold for the selection. Places that stay keep their ticket types, if the limits allow.
+/// Exchanges all places of a hold for the selection. The ticket types stay with their places, and those of the places that
+/// go pass to the new ones in turn, if the limits allow.
 async fn exchange(owner: &Call, old: &Booking, selection: &Selection) -> Result<Booking, Problem> {
     let mut left: Vec<_> = places(old).collect();
     let kept_type = |kind: PlaceKind| {
@@ -215,8 +216,12 @@ async fn exchange(owner: &Call, old: &Booking, selection: &Selection) -> Result<
         return Ok(old.clone());
     }
     let mut cart = selection.cart();
-    if cart.types.is_empty() && kept.iter().flatten().any(|name| !name.is_empty()) {
-        cart.types = kept.into_iter().map(Option::unwrap_or_default).collect();
+    let mut freed = left.iter();
+    let mut next_freed = || freed.next().map(|place| place.ticket_type.to_owned());
+    let types: Vec<String> =
+        kept.into_iter().map(|name| name.or_else(&mut next_freed).unwrap_or_default()).collect();
+    if cart.types.is_empty() && types.iter().any(|name| !name.is_empty()) {
+        cart.types = types;
     }
     let refusal = match change_hold(owner, old, Vec::new(), cart).await {
         Ok(booking) => return Ok(booking),

@@ -113,3 +113,73 @@ async fn invalid_exchanges_change_nothing() {
     let now = http!(server, "alice" GET "/bookings/{booked}");
     assert_eq!(places(&now), places(&booked));
 }
+
+/// Sells Alice the first seats with these ticket types. Returns the path of her exchanges, and all seats.
+async fn buy_types(server: &Server, types: &[&str]) -> (String, Vec<String>) {
+    let event = server.event().await;
+    let on_sale = json!([{"name": "Adult", "percent": 100}, {"name": "Child", "percent": 50}]);
+    server.set(&event, "ticket-types", json!({"ticketTypes": on_sale})).await;
+
+    let seats = server.seats(&event).await;
+    let held = http!(server, "alice" POST "/bookings"
+        {"eventId": event, "seatIds": seats[..types.len()], "ticketTypes": types} => 201);
+    server.pay(&held, "alice").await;
+    (format!("/bookings/{held}/exchange"), seats)
+}
+
+#[tokio::test]
+async fn new_place_without_a_type_gets_that_of_the_place_that_it_replaces() {
+    type Body = fn(&[String]) -> Value;
+    let cases: [(&[&str], Body, &[&str]); 7] = [
+        (&["Child"], |seats| json!({"seatIds": [seats[1]]}), &["Child"]),
+        (&["Child", "Child"], |seats| json!({"seatIds": [seats[2]]}), &["Child"]),
+        (
+            &["Child", "Adult"],
+            |seats| json!({"seatIds": [seats[1], seats[2]]}),
+            &["Adult", "Child"],
+        ),
+        (
+            &["Adult", "Child"],
+            |seats| json!({"seatIds": [seats[2]], "give": [seats[1]]}),
+            &["Adult", "Child"],
+        ),
+        (
+            &["Adult", "Child"],
+            |seats| json!({"seatIds": [seats[2]], "givePlaces": [1]}),
+            &["Adult", "Child"],
+        ),
+        (
+            &["Child"],
+            |_| json!({"bestAvailable": {"quantity": 1, "categories": ["Balcony"]}}),
+            &["Child"],
+        ),
+        (&["Adult"], |seats| json!({"seatIds": [seats[0]], "ticketTypes": ["Child"]}), &["Child"]),
+    ];
+
+    for (old_types, body, new_types) in cases {
+        let server = &Server::new();
+        let (path, seats) = buy_types(server, old_types).await;
+        let body = body(&seats);
+
+        http!(server, "organiser" POST path key "k" with body => 200, .seats[*].ticketType == new_types);
+
+        // P4: the booking recognises the repeat, also once the journal has forgotten it.
+        server.cluster.advance(2 * 24 * 60 * 60 * 1_000);
+        server.venue().await;
+        http!(server.sibling(), "organiser" POST path key "k" with body => 200, .seats[*].ticketType == new_types);
+    }
+}
+
+#[tokio::test]
+async fn exchange_that_leaves_the_types_unclear_is_refused() {
+    for (old_types, new_seats) in [(&["Adult", "Child"][..], 2..3), (&["Child"][..], 1..3)] {
+        let server = &Server::new();
+        let (path, seats) = buy_types(server, old_types).await;
+        let before = server.cluster.records().await;
+
+        let new_seats = &seats[new_seats];
+        http!(server, "organiser" POST path {"seatIds": new_seats} => 422 "invalid", .field == "ticketTypes");
+
+        assert_eq!(server.cluster.changed_since(&before).await, []);
+    }
+}

@@ -138,6 +138,12 @@ async fn visitor_chooses_ticket_type_for_each_place() {
     http!(browser, POST types from checkout with "type=Adult&type=Child" => redirects booking);
     http!(browser, GET booking => has "Pay $120.00");
 
+    // The child's ticket moves to another seat.
+    let page = http!(browser, GET "/events/{event}");
+    let chosen = format!("seat={}&seat={}", seats[0], seats[2]);
+    http!(browser, POST "/events/{event}/hold" from page with chosen => redirects booking);
+    http!(browser, GET booking => has "Pay $120.00");
+
     // Types in the event's form are kept while the visitor signs in.
     let mut other = Browser::new(&server);
     let page = http!(other, GET "/events/{event}");

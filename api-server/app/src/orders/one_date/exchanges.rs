@@ -7,6 +7,7 @@ use rowlock_client::types::{Booking, BookingState, Cart, EventId, ExchangeOrder}
 use rowlock_client::{Answered, Error, Principal};
 use rowlock_proto::{ErrorCode, RequestKey};
 
+use super::exchange_types;
 use crate::access::order::OrderAccess;
 use crate::access::{self, Permission, sold_by};
 use crate::app::{App, Call};
@@ -59,13 +60,15 @@ pub async fn exchange(
         receipts::store_due(app, found.value.id).await?;
     }
     let booking = found.value;
-    let order = ExchangeOrder { paid, ..order };
+    let mut order = ExchangeOrder { paid, ..order };
     // A seller who may not refund is treated as a customer, so the event's refund policy applies.
     let is_staff = is_staff
         && (!reduces_places(&booking, &order) || can_refund(app, caller, booking.event).await?);
     if !is_staff && booking.user != caller.user {
         return Err(Permission::Manage.not_allowed());
     }
+
+    order.take.types = Box::pin(exchange_types::of_new_places(app, &booking, &order)).await?;
     submit(call, &booking, order, Some(caller.principal(is_staff)), call.request.key()).await
 }
 

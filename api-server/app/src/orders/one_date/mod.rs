@@ -2,6 +2,7 @@
 //!
 //! Each first finishes a pending change of the buyer or the codes that its booking lacks (`pending_changes`).
 
+mod exchange_types;
 pub mod exchanges;
 pub mod refunds;
 pub mod transfers;
