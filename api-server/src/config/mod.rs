@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use api_app::delivery::email_budget::EmailLimits;
 use api_app::limits::address::Network;
 use api_app::limits::rate_limit::{QuotaSetting, Quotas};
+use api_base::email::smtp::{self, Smtp};
 use api_base::secret::Secret;
 use api_base::sms::twilio::TWILIO_URL;
 use api_payments::paypal::PAYPAL_URL;
@@ -244,7 +245,7 @@ pub struct Config {
     #[arg(long, env = "ROWLOCK_API_PROOF_OF_WORK_FROM")]
     pub proof_of_work_from: Option<u32>,
     /// Proxies in front of this server, as addresses or networks, whose X-Forwarded-For is
-    /// trusted.
+    /// trusted. Required with an https:// --public-url, unless --rate-limit is false.
     #[arg(long, env = "ROWLOCK_API_TRUSTED_PROXIES", value_delimiter = ',')]
     pub trusted_proxies: Vec<Network>,
     /// File with the key of the Google service account that signs links for saving tickets in Google Wallet. Without
@@ -450,6 +451,28 @@ impl Config {
         }
     }
 
+    /// Refuses settings that are valid alone, but unsafe together.
+    pub fn check(&self) -> anyhow::Result<()> {
+        // The server speaks no TLS, so such an address means that a proxy is in front of it.
+        let is_https = |url: &String| url.to_ascii_lowercase().starts_with("https://");
+        let has_proxy = self.public_url.as_ref().is_some_and(is_https);
+        anyhow::ensure!(
+            !(has_proxy && self.rate_limit && self.trusted_proxies.is_empty()),
+            "an https:// --public-url needs --trusted-proxies: name the proxy's address or network, so that rate \
+             limits can tell its clients apart"
+        );
+
+        // The password's file is not opened, since it may be on another machine.
+        let password = self.smtp_password_file.as_ref().map(|_| Secret::new("unread"));
+        if let Some(url) = &self.smtp_url
+            && let Err(error @ smtp::Error::PlaintextPassword) =
+                Smtp::new(url, password.as_ref(), &self.mail_from)
+        {
+            anyhow::bail!("--smtp-url: {error}");
+        }
+        Ok(())
+    }
+
     /// Reads the configuration from the arguments, the environment and the configuration file. On an error, prints it
     /// and exits the process.
     pub fn read() -> Self {
@@ -464,7 +487,14 @@ impl Config {
         match file::append_file_settings(std::env::args_os().collect(), |name| {
             std::env::var_os(name)
         }) {
-            Ok(arguments) => <Self as clap::Parser>::parse_from(arguments),
+            Ok(arguments) => {
+                let config = <Self as clap::Parser>::parse_from(arguments);
+                if let Err(error) = config.check() {
+                    let kind = clap::error::ErrorKind::ArgumentConflict;
+                    <Self as clap::CommandFactory>::command().error(kind, error).exit()
+                }
+                config
+            }
             Err(error) => {
                 let source = std::error::Error::source(&error);
                 let cause = source.map(|it| format!(": {it}")).unwrap_or_default();

@@ -91,7 +91,8 @@ api:
   payment: []
   # The shop's address, such as https://tickets.example.
   publicUrl: ""
-  # Networks of the ingress controller or load balancer, whose X-Forwarded-For is trusted.
+  # Networks of the ingress controller or load balancer, whose X-Forwarded-For is trusted. Required with an ingress, or
+  # with an https:// publicUrl.
   trustedProxies: []
   # Logos and posters are kept in a bucket or on a volume. Without either, uploads are refused.
   pictures:

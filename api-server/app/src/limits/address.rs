@@ -69,25 +69,36 @@ pub struct Origin<'a> {
     pub headers: &'a HeaderMap,
 }
 
-/// Returns the address that a request comes from, as far as our proxies can tell.
-pub(crate) fn client_address(origin: Origin<'_>, proxies: &[Network]) -> Option<IpAddr> {
-    Some(resolve_forwarded(origin.peer?, origin.headers, proxies))
-}
-
 /// True if the request comes from this machine. Requests through a local proxy don't count; they are recognised by
 /// their forwarding headers.
 pub fn is_local_request(origin: Origin<'_>) -> bool {
     origin.peer.is_some_and(|peer| peer.is_loopback()) && !is_forwarded(origin)
 }
 
-/// True if a proxy on this machine or in a private network has passed the request on. A client on the Internet can
-/// forge the forwarding headers, but not a private peer address.
-pub(crate) fn is_from_a_proxy(origin: Origin<'_>) -> bool {
-    let is_private = |address: IpAddr| match address {
-        IpAddr::V4(v4) => v4.is_loopback() || v4.is_private() || v4.is_link_local(),
+/// Returns the proxy on this machine or in a private network that has passed the request on, if it is not one of `proxies`.
+/// The client's address is then unknown. A client on the Internet can forge the forwarding headers, but not a private
+/// address.
+pub(crate) fn unnamed_proxy(origin: Origin<'_>, proxies: &[Network]) -> Option<IpAddr> {
+    let peer = origin.peer?;
+    let (last_known, has_earlier) = follow_forwarded(peer, origin.headers, proxies);
+    if !is_private(last_known) || proxies.iter().any(|network| network.contains(last_known)) {
+        return None;
+    }
+
+    // Behind a named proxy, the other forwarding headers may be that proxy's own.
+    let has_forwarded = if last_known == peer { is_forwarded(origin) } else { has_earlier };
+    has_forwarded.then_some(last_known)
+}
+
+const fn is_private(address: IpAddr) -> bool {
+    match address {
+        IpAddr::V4(v4) => {
+            // 100.64.0.0/10 (RFC 6598) is common for the pods of Kubernetes.
+            let is_shared = matches!(v4.octets(), [100, 64..=127, ..]);
+            v4.is_loopback() || v4.is_private() || v4.is_link_local() || is_shared
+        }
         IpAddr::V6(v6) => v6.is_loopback() || v6.is_unique_local() || v6.is_unicast_link_local(),
-    };
-    origin.peer.is_some_and(is_private) && is_forwarded(origin)
+    }
 }
 
 fn is_forwarded(origin: Origin<'_>) -> bool {
@@ -98,18 +109,25 @@ fn is_forwarded(origin: Origin<'_>) -> bool {
 /// Follows the forwarding header back from the peer, through our own proxies. Returns the first address that is not one
 /// of them: earlier entries were written by the client.
 pub fn resolve_forwarded(peer: IpAddr, headers: &HeaderMap, proxies: &[Network]) -> IpAddr {
+    follow_forwarded(peer, headers, proxies).0
+}
+
+/// Like [`resolve_forwarded`]. Also returns true if the header has entries before that address.
+fn follow_forwarded(peer: IpAddr, headers: &HeaderMap, proxies: &[Network]) -> (IpAddr, bool) {
     let ours = |address: IpAddr| proxies.iter().any(|network| network.contains(address));
     let mut seen = peer;
     let lines = headers.get_all("x-forwarded-for").iter().filter_map(|line| line.to_str().ok());
     let named: Vec<&str> = lines.flat_map(|line| line.split(',')).collect();
+    let mut unread = named.len();
     for name in named.iter().rev().take(FORWARDS_MAX) {
         if !ours(seen) {
             break;
         }
         let Some(address) = parse_forwarded_address(name.trim()) else { break };
         seen = address;
+        unread -= 1;
     }
-    seen
+    (seen, unread > 0)
 }
 
 /// Parses an address of a forwarding header. Some proxies add a port or brackets.

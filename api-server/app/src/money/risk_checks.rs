@@ -27,7 +27,6 @@ use rowlock_proto::ErrorCode;
 use crate::app::App;
 use crate::identity::caller::Caller;
 use crate::limits::address::Origin;
-use crate::limits::rate_limit;
 use crate::money::payment::ownership::is_foreign;
 use crate::risk::rules::{self, Signals, reasons};
 use crate::risk::throwaway::is_throwaway;
@@ -75,17 +74,6 @@ impl ClientPrefix {
     pub fn scope<F: Future>(self, work: F) -> impl Future<Output = F::Output> {
         CLIENT_PREFIX.scope(self.0, work)
     }
-}
-
-/// Runs `work`, which uses a code that the caller has entered for `event`, unless too many codes were wrong.
-pub async fn limit_code_guesses<T>(
-    app: &App,
-    caller: &Caller,
-    event: EventId,
-    work: impl Future<Output = Result<T, Problem>>,
-) -> Result<T, Problem> {
-    let unknown_guest_at = (caller.is_guest() && client_prefix().is_none()).then_some(event);
-    rate_limit::limit_code_guesses(&app.limiter, caller.user, unknown_guest_at, work).await
 }
 
 /// Refuses a hold if the user's unpaid holds give a risk score at or above the organiser's limit. Makes no call to the

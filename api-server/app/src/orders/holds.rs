@@ -218,7 +218,7 @@ pub async fn hold(
 
     let held = pin!(with_metrics(app, caller, event, attempt));
     let held = match code {
-        Some(_) => Box::pin(risk_checks::limit_code_guesses(app, caller, event, held)).await,
+        Some(_) => Box::pin(rate_limit::limit_code_guesses(&app.limiter, caller.user, held)).await,
         None => held.await,
     };
 
@@ -335,5 +335,5 @@ pub async fn set_promotion(
     if code.is_empty() {
         return changed.await;
     }
-    risk_checks::limit_code_guesses(app, caller, hold.event, changed).await
+    rate_limit::limit_code_guesses(&app.limiter, caller.user, changed).await
 }

@@ -88,16 +88,22 @@ impl Smtp {
     /// Creates a mailer. `url` is `smtps://host`, or `smtp://host?tls=required` for STARTTLS, or `smtp://host` for a
     /// server on this machine, with which STARTTLS is used if it is offered.
     ///
-    /// If the URL names a user, `password` is needed. A path is the name in `EHLO`.
+    /// If the URL names a user, it needs `password` or one of its own, and must require TLS. A path is the name in `EHLO`.
     pub fn new(url: &str, password: Option<&Secret>, from: &str) -> Result<Self, Error> {
         let from = mime::parse_sender(from).map_err(|_| Error::From(from.to_owned()))?;
         let url = Url::parse(url).map_err(|_| Error::Address)?;
         let host = url.host_str().ok_or(Error::Address)?.trim_matches(['[', ']']).to_owned();
         let mode = url.query_pairs().find(|(name, _)| name == "tls").map(|(_, value)| value);
+
+        let decode = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
+        let password = password.map(|it| it.reveal().to_owned());
+        let password = password.or_else(|| url.password().map(decode));
+
         let parameters = || TlsParameters::new(host.clone());
         let (tls, port) = match (url.scheme(), mode.as_deref()) {
             ("smtps", _) => (Tls::Wrapper(parameters()?), smtp::SUBMISSIONS_PORT),
             ("smtp", Some("required")) => (Tls::Required(parameters()?), smtp::SUBMISSION_PORT),
+            // Whoever can read the connection can also hide the offer of STARTTLS.
             ("smtp", Some("opportunistic") | None) if password.is_some() => {
                 return Err(Error::PlaintextPassword);
             }
@@ -115,20 +121,12 @@ impl Smtp {
             }
             _ => return Err(Error::Address),
         };
-        let decode = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
-        let password = password.map(|it| it.reveal().to_owned());
-        let password = password.or_else(|| url.password().map(decode));
         for (parameter, _) in url.query_pairs().filter(|(name, _)| name != "tls") {
             tracing::warn!(%parameter, "a parameter of the mail server's address is ignored; to require STARTTLS, use ?tls=required");
         }
-        if password.is_some() && matches!(tls, Tls::Opportunistic(_)) {
-            tracing::warn!(
-                "the SMTP password is sent unencrypted unless the mail server offers STARTTLS; use smtps:// or ?tls=required"
-            );
-        }
         let asks_for_tls = url.query().is_some_and(|it| it.to_lowercase().contains("tls"));
         Ok(Self {
-            may_skip_tls: password.is_none() && !asks_for_tls,
+            may_skip_tls: !asks_for_tls,
             port: url.port().unwrap_or(port),
             host,
             tls,

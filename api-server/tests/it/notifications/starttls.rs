@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use api_base::email::smtp::Smtp;
+use api_base::email::smtp::{Error, Smtp};
 use api_base::email::{Email, Mailer as _};
 use rustls::pki_types::PrivatePkcs8KeyDer;
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader};
@@ -61,7 +61,7 @@ async fn send(url: &str, has_working_tls: bool) -> (bool, bool) {
 
 #[tokio::test]
 async fn starttls_is_used_whenever_it_is_offered() {
-    for url in ["smtp://shop:pw@HOST", "smtp://HOST?starttls=required", "smtp://HOST"] {
+    for url in ["smtp://HOST?starttls=required", "smtp://HOST"] {
         assert_eq!(send(url, true).await, (true, false), "{url}");
     }
     assert_eq!(send("smtp://HOST?tls=required", true).await, (false, false), "it verifies");
@@ -70,5 +70,13 @@ async fn starttls_is_used_whenever_it_is_offered() {
 #[tokio::test]
 async fn relay_with_broken_tls_still_gets_emails_but_no_password() {
     assert_eq!(send("smtp://HOST", false).await, (true, true));
-    assert_eq!(send("smtp://shop:pw@HOST", false).await, (false, false));
+    assert_eq!(send("smtp://shop:pw@HOST?tls=required", false).await, (false, false));
+}
+
+#[test]
+fn password_in_the_address_requires_tls() {
+    for rest in ["", "?tls=opportunistic", "?starttls=required", "?TLS=required"] {
+        let made = Smtp::new(&format!("smtp://shop:pw@127.0.0.1{rest}"), None, "shop@example.org");
+        assert!(matches!(made, Err(Error::PlaintextPassword)), "{rest}");
+    }
 }

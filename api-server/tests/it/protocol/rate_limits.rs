@@ -199,25 +199,40 @@ async fn code_guessing_is_rate_limited_and_valid_codes_are_not_counted() {
 }
 
 #[tokio::test]
-async fn guests_behind_an_unnamed_proxy_share_a_limit_of_wrong_codes_by_event() {
-    let server = Server::with(|options| options.rate_limit = Some(Vec::new()));
-    let (event, other) = (server.event().await, server.event().await);
-    let guess = async |event: &str, number: u32| {
-        let body = json!({"eventId": event, "bestAvailable": {"quantity": 1}, "accessCode": "x",
-            "buyer": {"email": format!("guest{number}@example.org")}});
-        http!(server, anyone POST "/bookings" peer "10.1.2.3:80" ["x-forwarded-for": "198.51.100.1"] with body)
-    };
-    let mut guesses = 0;
-    while guesses < 80 && guess(&event, guesses).await.status == 403 {
-        guesses += 1;
+async fn requests_that_need_a_limit_by_address_are_refused_behind_an_unnamed_proxy() {
+    for (named, peer, forwarded) in [
+        (None, "10.1.2.3:80", "198.51.100.1"),
+        (None, "100.64.0.3:80", "198.51.100.1"),
+        (Some("10.0.0.9"), "10.1.2.3:80", "198.51.100.1"),
+        (Some("10.0.0.9"), "10.0.0.9:80", "198.51.100.1, 10.1.2.3"),
+    ] {
+        let proxies = named.iter().map(|it| it.parse().unwrap()).collect();
+        let server = Server::with(|options| options.rate_limit = Some(proxies));
+        let hold = json!({"eventId": server.event().await, "bestAvailable": {"quantity": 1}});
+        let before = server.cluster.records().await;
+
+        for path in ["/auth/login", "/auth/register", "/auth/password-reset", "/bookings"] {
+            http!(server, anyone POST path peer "{peer}" ["x-forwarded-for": forwarded] with hold
+                => 503 "unavailable", has "--trusted-proxies");
+        }
+        assert_eq!(server.cluster.changed_since(&before).await, []);
+
+        // A user has a limit of their own, and the proxy's address counts for nobody.
+        let held = http!(server, "alice" POST "/bookings" peer "{peer}" ["x-forwarded-for": forwarded] with hold => 201);
+        check!(held => header["ratelimit-policy"] == "\"user\";q=100;w=60");
     }
-    assert!((40..50).contains(&guesses), "{guesses}");
-    check!(guess(&event, 100).await => 429 "rate-limited", .violatedPolicies[0] == "wrong-code-event");
-    // Other events, and buyers with an account, are not affected.
-    check!(guess(&other, 101).await => 403 "access-code-unknown");
-    let seats = server.seats(&event).await;
-    let own = json!({"eventId": event, "seatIds": &seats[..1], "accessCode": "x"});
-    http!(server, "bob" POST "/bookings" with own => 403 "access-code-unknown");
+}
+
+#[tokio::test]
+async fn client_in_a_private_network_is_not_taken_for_a_proxy() {
+    let server = Server::rate_limited();
+    let login = json!({"email": "ann@example.org", "password": "correct horse"});
+
+    let direct = http!(server, anyone POST "/auth/login" peer "192.168.0.7:80" with login => 401);
+    let proxied = http!(server, anyone POST "/auth/login" peer "10.1.2.3:80"
+        ["x-forwarded-for": "192.168.0.7", "via": "1.1 proxy"] with login => 401);
+
+    assert_eq!([left(&direct, "sign-in"), left(&proxied, "sign-in")], [19, 18]);
 }
 
 /// Attackers who guess have many addresses.
@@ -230,7 +245,7 @@ async fn account_limits_apply_even_if_rate_limiting_is_off() {
 
 /// All users would seem to come from the proxy's address, and use up one another's limit.
 #[tokio::test]
-async fn unconfigured_proxy_is_not_rate_limited() {
+async fn readers_behind_an_unnamed_proxy_are_not_limited_as_one() {
     let server = Server::with(|options| options.rate_limit = Some(Vec::new()));
     for _ in 0..150 {
         http!(server, anyone GET root SEARCH peer "10.1.2.3:80" ["x-forwarded-for": "198.51.100.1"] => 200);

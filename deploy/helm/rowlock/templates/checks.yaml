@@ -101,6 +101,10 @@
   {{- if and $api.ingress.enabled (not $api.publicUrl) -}}
     {{- $faults = append $faults "api.ingress needs api.publicUrl, whose host it serves" -}}
   {{- end -}}
+  {{- $hasProxy := or $api.ingress.enabled (hasPrefix "https://" $api.publicUrl) -}}
+  {{- if and $hasProxy (not $api.trustedProxies) (ne (get $api.settings "rate-limit" | toString) "false") -}}
+    {{- $faults = append $faults "an ingress or an https:// api.publicUrl needs api.trustedProxies: name the network of the ingress controller or load balancer" -}}
+  {{- end -}}
   {{- if and $scaling.enabled (gt (int $scaling.minReplicas) (int $scaling.maxReplicas)) -}}
     {{- $faults = append $faults (printf "api.autoscaling.minReplicas is %d, which is more than maxReplicas (%d)" (int $scaling.minReplicas) (int $scaling.maxReplicas)) -}}
   {{- end -}}

@@ -3,6 +3,10 @@
 //!
 //! A request takes from all buckets that apply to it, and is refused if one of them is empty.
 //!
+//! Behind a proxy that is not in `--trusted-proxies`, the client's address is unknown. Believing the proxy's header would
+//! let clients choose their buckets, and counting the proxy's address would let one client lock all others out. So the
+//! requests that depend on a limit by address are refused: sign-ins, registrations, emails and guests' holds.
+//!
 //! ```text
 //!   policy           the limits by name, and their quotas
 //!   buckets          token buckets of this server alone: with N servers a caller gets up to N times the quota
@@ -23,7 +27,7 @@ use std::time::Instant;
 use api_base::problem::Problem;
 use http::Response;
 use http::{HeaderName, HeaderValue};
-use rowlock_proto::{ErrorCode, EventId, UserId};
+use rowlock_proto::{ErrorCode, UserId};
 use serde_json::json;
 use sha2::{Digest, Sha256};
 
@@ -44,7 +48,6 @@ const BUCKETS_MAX: usize = 100_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Client {
     User(UserId),
-    Event(EventId),
     Address(u128),
     Account([u8; 16]),
     /// The address is unknown: only in tests, which have no sockets.
@@ -74,7 +77,6 @@ impl Bucket {
     fn in_store(&self, store: &Store) -> (Key, Limit) {
         let client = match self.client {
             Client::User(user) => user.to_bytes(),
-            Client::Event(event) => event.to_bytes(),
             Client::Address(prefix) => prefix.to_be_bytes(),
             Client::Account(digest) => digest,
             Client::Unknown => [0; 16],
@@ -111,7 +113,7 @@ pub struct Limiter {
     started: Instant,
     /// Trusted proxies. With `None`, only the limits per account apply, not those per user and address.
     proxies: Option<Vec<Network>>,
-    untrusted_proxy_warning: Once,
+    unnamed_proxy_report: Once,
     quotas: Quotas,
     buckets: Mutex<Buckets<(Policy, Client)>>,
     store: Option<Arc<Store>>,
@@ -126,7 +128,7 @@ impl Limiter {
         Self {
             started: Instant::now(),
             proxies,
-            untrusted_proxy_warning: Once::new(),
+            unnamed_proxy_report: Once::new(),
             quotas,
             buckets: Mutex::new(Buckets::new(BUCKETS_MAX)),
             store,
@@ -179,15 +181,15 @@ impl Limiter {
     /// and lock one another out.
     fn client_by_address(&self, origin: Origin<'_>) -> Option<Client> {
         let proxies = self.proxies.as_ref()?;
-        if proxies.is_empty() && address::is_from_a_proxy(origin) {
-            self.untrusted_proxy_warning.call_once(|| {
-                tracing::warn!(
-                    "requests through a proxy are not rate-limited by IP; set --trusted-proxies"
-                );
+        if let Some(proxy) = address::unnamed_proxy(origin, proxies) {
+            self.unnamed_proxy_report.call_once(|| {
+                tracing::error!(%proxy, "sign-ins and guests' holds through this proxy are refused; add it to --trusted-proxies");
             });
             return None;
         }
-        let from = address::client_address(origin, proxies);
+
+        let from =
+            origin.peer.map(|peer| address::resolve_forwarded(peer, origin.headers, proxies));
         Some(from.map_or(Client::Unknown, |from| Client::Address(address::client_prefix(from))))
     }
 
@@ -195,8 +197,7 @@ impl Limiter {
     pub(crate) fn client_prefix(&self, origin: Origin<'_>) -> Option<u128> {
         match self.client_by_address(origin) {
             Some(Client::Address(prefix)) => Some(prefix),
-            Some(Client::User(_) | Client::Event(_) | Client::Account(_) | Client::Unknown)
-            | None => None,
+            Some(Client::User(_) | Client::Account(_) | Client::Unknown) | None => None,
         }
     }
 
@@ -209,14 +210,11 @@ impl Limiter {
         own: Option<KeyQuota>,
     ) -> [Option<Bucket>; 3] {
         let by_address = |policy| from.map(|from| self.bucket(policy, from));
-        let special = match limit {
-            RateLimit::Only(policy) => return [by_address(policy), None, None],
-            RateLimit::Also(policy) => by_address(policy),
-            RateLimit::Guests if caller.is_none_or(|it| it.order.is_some()) => {
-                by_address(Policy::Guest)
-            }
-            RateLimit::Guests | RateLimit::General | RateLimit::Door | RateLimit::Unlimited => None,
-        };
+        if let RateLimit::Only(policy) = limit {
+            return [by_address(policy), None, None];
+        }
+
+        let special = policy_against_abuse(limit, caller).and_then(by_address);
         match (caller, own) {
             (Some(_), Some(KeyQuota(own))) => [Some(own), None, special],
             (Some(caller), None) => {
@@ -244,6 +242,19 @@ impl Limiter {
     }
 }
 
+/// Returns the limit by address that keeps a caller from guessing passwords, sending emails or holding seats in bulk.
+fn policy_against_abuse(limit: RateLimit, caller: Option<&Caller>) -> Option<Policy> {
+    match limit {
+        RateLimit::Also(policy) => Some(policy),
+        RateLimit::Guests if caller.is_none_or(|it| it.order.is_some()) => Some(Policy::Guest),
+        RateLimit::Guests
+        | RateLimit::Only(_)
+        | RateLimit::General
+        | RateLimit::Door
+        | RateLimit::Unlimited => None,
+    }
+}
+
 /// Applies a limit per account, such as on guesses or emails, whatever the client's address. The account is named by
 /// its email address, id or phone number. The result doesn't reveal whether it exists.
 pub async fn check_account(
@@ -260,18 +271,14 @@ pub fn refund(limiter: &Limiter, policy: Policy, account: &str) {
 }
 
 /// Runs `work`, which uses an access or promotion code that `user` has entered. Refuses users who have entered too
-/// many unknown codes, since codes are ordinary words and can be guessed. `unknown_guest_at` is the event if the user is
-/// a guest whose address is unknown: guests get a new id with each hold, so nothing else would limit them.
+/// many unknown codes, since codes are ordinary words and can be guessed. Guests get a new id with each hold, so
+/// `Policy::Guest` limits them by address.
 pub(crate) async fn limit_code_guesses<T>(
     limiter: &Limiter,
     user: UserId,
-    unknown_guest_at: Option<EventId>,
     work: impl Future<Output = Result<T, Problem>>,
 ) -> Result<T, Problem> {
-    let bucket = match unknown_guest_at.filter(|_| limiter.is_on()) {
-        Some(event) => limiter.bucket(Policy::WrongCodeEvent, Client::Event(event)),
-        None => limiter.bucket(Policy::WrongCode, Client::User(user)),
-    };
+    let bucket = limiter.bucket(Policy::WrongCode, Client::User(user));
     // The guess is counted before its result is known: otherwise a thousand concurrent guesses would all be allowed.
     limiter.check(bucket).await?;
     let done = work.await;
@@ -300,10 +307,14 @@ pub async fn check_shop_customer(limiter: &Limiter, customer: UserId) -> Result<
     limiter.check(limiter.bucket(Policy::ShopCustomer, Client::User(customer))).await
 }
 
-/// The buckets that a request took from, up to the first that was empty; `None` if the request is not limited.
 #[derive(Debug)]
 #[must_use]
-pub struct Charge(Option<Vec<(Bucket, Taken)>>);
+pub struct Charge {
+    /// The buckets that a request took from, up to the first that was empty; `None` if it took from none.
+    taken: Option<Vec<(Bucket, Taken)>>,
+    /// True if the request needs a limit by address, and came through a proxy that hides its address.
+    lacks_address: bool,
+}
 
 /// Counts a request against the limits of its user and its address.
 pub async fn charge(
@@ -314,9 +325,13 @@ pub async fn charge(
     own: Option<KeyQuota>,
 ) -> Charge {
     if !limiter.is_on() || limit == RateLimit::Unlimited {
-        return Charge(None);
+        return Charge { taken: None, lacks_address: false };
     }
     let from = limiter.client_by_address(origin);
+    if from.is_none() && policy_against_abuse(limit, caller).is_some() {
+        return Charge { taken: None, lacks_address: true };
+    }
+
     let buckets = limiter.buckets_for(limit, from, caller, own);
     let mut taken = Vec::new();
     for bucket in &buckets {
@@ -324,7 +339,7 @@ pub async fn charge(
         let one = limiter.take(bucket).await;
         taken.push((*bucket, one));
         if one.wait_s.is_some() {
-            return Charge(Some(taken));
+            return Charge { taken: Some(taken), lacks_address: false };
         }
     }
 
@@ -336,24 +351,30 @@ pub async fn charge(
     if replaces_lookups && let Some(from) = from {
         limiter.refund(&limiter.bucket(Policy::Key, from));
     }
-    Charge(Some(taken))
+    Charge { taken: Some(taken), lacks_address: false }
 }
 
 impl Charge {
-    /// Returns the problem for a request that is beyond a limit.
+    /// Returns the problem for a request that is beyond a limit, or can't be counted.
     pub fn refusal(&self) -> Option<Problem> {
-        let (bucket, last) = self.0.as_ref()?.last()?;
+        if self.lacks_address {
+            let detail = "this request came through a proxy that the server does not know; its operator must add \
+                          the proxy to --trusted-proxies";
+            return Some(Problem::new(ErrorCode::Unavailable, detail));
+        }
+
+        let (bucket, last) = self.taken.as_ref()?.last()?;
         Some(bucket.problem(last.wait_s?))
     }
 
     /// True if the request counted towards `Policy::Shop`. Only then is each of the shop's customers limited too.
     pub fn is_to_shop(&self) -> bool {
-        self.0.iter().flatten().any(|(bucket, _)| bucket.policy == Policy::Shop)
+        self.taken.iter().flatten().any(|(bucket, _)| bucket.policy == Policy::Shop)
     }
 
     /// Sets the rate limit headers, such as `RateLimit-Policy: "user";q=100;w=60` and `RateLimit: "user";r=99;t=1`.
     pub fn report<B>(&self, mut response: Response<B>) -> Response<B> {
-        let Some(taken) = &self.0 else { return response };
+        let Some(taken) = &self.taken else { return response };
         let text = || String::with_capacity(HEADER_BYTES_USUAL);
         let (mut policies, mut left) = (text(), text());
         for (bucket, taken) in taken {

@@ -83,8 +83,6 @@ pub enum Policy {
     PhoneCode,
     /// Attempts by one user to enter access or promotion codes that do not exist.
     WrongCode,
-    /// The same for all guests of one event together, if a proxy hides their addresses.
-    WrongCodeEvent,
     /// New accounts from one address.
     Register,
     /// Guests' holds and promotion codes from one address; `GuestAccount` counts them by email address.
@@ -113,7 +111,7 @@ pub enum Policy {
 
 impl Policy {
     /// The policies whose quota is a setting, in the order of their declaration.
-    pub const SETTINGS: [Self; 22] = [
+    pub const SETTINGS: [Self; 21] = [
         Self::User,
         Self::Door,
         Self::Address,
@@ -123,7 +121,6 @@ impl Policy {
         Self::CodeAccount,
         Self::PhoneCode,
         Self::WrongCode,
-        Self::WrongCodeEvent,
         Self::Register,
         Self::Guest,
         Self::GuestAccount,
@@ -149,7 +146,6 @@ impl Policy {
             Self::CodeAccount => "code-account",
             Self::PhoneCode => "phone-code",
             Self::WrongCode => "wrong-code",
-            Self::WrongCodeEvent => "wrong-code-event",
             Self::Register => "register",
             Self::Guest => "guest",
             Self::GuestAccount => "guest-account",
@@ -182,7 +178,6 @@ impl Policy {
             Self::Picture => Quota::new(300, 60),
             Self::Upload => Quota::new(200, 24 * 60 * 60),
             Self::SignIn | Self::CodeAccount | Self::WrongCode => Quota::new(20, 10 * 60),
-            Self::WrongCodeEvent => Quota::new(40, 10 * 60),
             // Higher than the limit per address, so that guesses from one address can't lock the user out.
             Self::SignInAccount => Quota::new(100, 10 * 60),
             Self::Register | Self::Mail | Self::ChangeAccount => Quota::new(20, 60 * 60),

@@ -2,7 +2,8 @@
 
 mod file;
 
-use rowlock_api_server::config::{parse_web_address, unknown_env_names};
+use clap::Parser as _;
+use rowlock_api_server::config::{Config, parse_web_address, unknown_env_names};
 
 #[test]
 fn misspelt_environment_variable_is_reported() {
@@ -22,6 +23,39 @@ fn service_links_of_kubernetes_are_not_taken_for_misspelt_settings() {
     ];
     let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
     assert_eq!(unknown_env_names(variables.into_iter()), ["ROWLOCK_API_PORT"]);
+}
+
+/// Returns the reason for which these flags are refused, or an empty text.
+fn refusal_of(flags: &str) -> String {
+    let required =
+        "rowlock-api --cluster-endpoints=a:1 --token-key=a --ticket-key=a --payment=none";
+    let config = Config::try_parse_from(required.split(' ').chain(flags.split(' '))).unwrap();
+    config.check().err().map(|error| error.to_string()).unwrap_or_default()
+}
+
+#[test]
+fn server_behind_a_proxy_must_name_it() {
+    assert!(refusal_of("--public-url=https://a.example").contains("--trusted-proxies"));
+
+    for flags in [
+        "--public-url=https://a.example --trusted-proxies=10.0.0.9",
+        "--public-url=https://a.example --rate-limit=false",
+        "--public-url=http://a.example",
+    ] {
+        assert_eq!(refusal_of(flags), "");
+    }
+}
+
+#[test]
+fn smtp_password_without_required_tls_is_refused() {
+    for flags in [
+        "--smtp-url=smtp://shop:secret@a.example",
+        "--smtp-url=smtp://shop@a.example --smtp-password-file=a",
+    ] {
+        let refusal = refusal_of(flags);
+        assert!(refusal.contains("?tls=required") && !refusal.contains("secret"), "{refusal}");
+    }
+    assert_eq!(refusal_of("--smtp-url=smtps://shop:secret@a.example"), "");
 }
 
 #[test]
