@@ -8,7 +8,8 @@
 //!   CORS                     API, public keys and the embed; answers preflights
 //!   gzip                     API and some pages: large answers to GET and HEAD
 //!   `Reader::finish`         pages: the answer to a form becomes a redirect
-//!   `Exchange`               request id, trace, load shedding, timeout, metrics, log line, security headers
+//!   `Exchange`               request id, trace, load shedding, timeout, metrics, log line, security headers.
+//!                            If the route may change something, the steps below outlive a timeout or a hang-up
 //!   `Reader`                 the language; problems outside the API become pages
 //!   panics                   become a 500
 //!   credentials              API: the bearer token. Pages: the session cookie
@@ -93,11 +94,15 @@ impl Endpoint {
                 }
             };
 
-        let routed = pin!(async {
-            let caught = AssertUnwindSafe(self.check_and_serve(&app, request)).catch_unwind().await;
-            caught.unwrap_or_else(panic_response)
-        });
-        let mut response = exchange.run(pin!(reader.serve(&app, routed))).await;
+        let (own_app, own_reader) = (app.clone(), reader.clone());
+        let answering = async move {
+            let routed = pin!(async {
+                let serving = AssertUnwindSafe(self.check_and_serve(&own_app, request));
+                serving.catch_unwind().await.unwrap_or_else(panic_response)
+            });
+            own_reader.serve(&own_app, routed).await
+        };
+        let mut response = exchange.run(Box::pin(answering)).await;
 
         if self.surface == Surface::Pages {
             response = Box::pin(reader.finish(&app, response)).await;

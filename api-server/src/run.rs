@@ -113,13 +113,6 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     let email_limits = config.email_limits();
     let visits = config.visits_dir.map(Visits::open).transpose().context("open --visits-dir")?;
     let visits = visits.map(Arc::new);
-    // The server speaks no TLS, so such an address means that a proxy is in front of it.
-    if config.rate_limit && config.trusted_proxies.is_empty() && public_url.starts_with("https://")
-    {
-        tracing::warn!(
-            "clients behind the proxy are not limited by address; set --trusted-proxies"
-        );
-    }
     let pictures =
         config.pictures.as_deref().map(|it| Location::create_with(it, Retry::BRIEF)).transpose();
     let email_queue_dir = config.data.as_ref().filter(|_| mailer.is_configured());
@@ -238,19 +231,18 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     // The loops give back their leases, so that other servers don't have to wait until they expire.
     background.cancel();
 
-    // Open webhooks and emails have the same deadline as running requests, so the waits don't add up. Webhooks come
+    // Requests whose callers have left may still run. Ending them would leave their changes half done, so this wait has no
+    // limit of its own: each of their calls has a timeout.
+    let _no_further_requests = app.finish_requests().await;
+
+    // The time for open webhooks and emails runs since the listener closed, so the waits don't add up. Webhooks come
     // first, since an endpoint's answer can cause an email.
     let deadline = closed_at + FINISH_TIME_MAX;
     if tokio::time::timeout_at(deadline, webhook_calls).await.is_err() {
         tracing::warn!("not all webhook calls are recorded; they may be repeated");
     }
 
-    let emails = async {
-        // An email that waits for one shard may use up the time, and must not keep the others here.
-        app.email_queue.hand_over(&app.inventory).await;
-        app.until_emails_are_queued().await;
-        app.email_queue.hand_over(&app.inventory).await;
-    };
+    let emails = app.email_queue.hand_over(&app.inventory);
     if tokio::time::timeout(YIELD_TIME_MAX, emails).await.is_err() {
         tracing::warn!("handing emails over to the cluster timed out");
     }

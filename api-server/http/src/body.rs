@@ -19,6 +19,7 @@ use serde_json::de::StrRead;
 use serde_path_to_error::Track;
 use sha2::{Digest, Sha256};
 use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::time::{Instant, timeout_at};
 
 use self::fields::{FieldPath, RequestSchema, UNKNOWN_MAX};
 use crate::cards;
@@ -44,6 +45,7 @@ pub struct Json<T> {
 #[derive(Debug)]
 pub struct Upload {
     body: Unread,
+    deadline: Instant,
     /// The length that the client has stated.
     length: Option<usize>,
     claim: Option<Arc<Claim>>,
@@ -73,6 +75,7 @@ impl Upload {
             hash: is_hashed
                 .then(|| incoming.parts.extensions.get_or_insert_default::<UploadHash>().clone()),
             body: std::mem::take(&mut incoming.body),
+            deadline: incoming.body_deadline,
             length,
             claim: incoming.claim(),
             route: incoming.route,
@@ -100,7 +103,9 @@ impl Upload {
             if let Some((_, hasher)) = &mut hashing {
                 hasher.update(&chunk);
             }
-            let Some(next) = stream.next().await else {
+            let arrived = timeout_at(self.deadline, stream.next()).await;
+            let late = |_| Problem::new(ErrorCode::Unavailable, "the body did not arrive in time");
+            let Some(next) = arrived.map_err(late)? else {
                 if let Some((hash, hasher)) = hashing {
                     hash.0.get_or_init(|| hasher.finalize().into());
                 }
@@ -116,7 +121,7 @@ impl Upload {
         let mut hasher = Sha256::new();
         let mut seen = 0;
 
-        while let Some(chunk) = stream.next().await {
+        while let Some(chunk) = timeout_at(self.deadline, stream.next()).await.ok()? {
             let chunk = chunk.ok()?;
             seen += chunk.len();
             if seen > self.route.rules.body.bytes() {

@@ -15,15 +15,17 @@ use api_base::trace::{self, Trace};
 use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, header};
 use axum::response::{IntoResponse, Response};
+use futures_util::future::BoxFuture;
 use rowlock_proto::ErrorCode;
 use tokio::time::{Instant, timeout_at};
 
 use crate::cards::contains_card_number;
 use crate::incoming::Declaration;
+use crate::run_to_end::RunToEnd;
 
 /// Timeout of a request. It is longer than a route waits for one call to the cluster or a provider, so that the route
 /// usually gives up first and can report what it knows.
-const ROUTE_TIME_MAX: Duration = Duration::from_secs(30);
+pub(crate) const ROUTE_TIME_MAX: Duration = Duration::from_secs(30);
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 const REQUEST_ID_CHARS_MAX: usize = 64;
 /// Default content security policy: scripts and pictures come from here only, and pages may style single elements by
@@ -58,19 +60,27 @@ impl<'a> Exchange<'a> {
     }
 
     /// Awaits the response within the timeout, unless the server sheds load. Then records it and sets its headers.
-    pub async fn run(self, answering: impl Future<Output = Response>) -> Response {
-        let permit = self.app.in_flight.try_acquire().ok();
-        let response = match permit
-            .filter(|_| self.route.rules.is_essential || !self.app.overload.should_shed())
-        {
-            None => Problem::new(ErrorCode::Overloaded, "this server is busy; try again shortly")
-                .into_response(),
-            Some(_permit) => {
-                let answering = trace::within(self.trace.clone(), answering);
-                let answered = timeout_at(self.started + ROUTE_TIME_MAX, answering).await;
-                answered.unwrap_or_else(|_| timeout_problem(self.method).into_response())
-            }
+    ///
+    /// A route that may change something runs to its end, also after the timeout or a hang-up. It keeps its permit until
+    /// then, so callers who leave can't exceed the limit of requests, and a stopping server waits for it.
+    pub async fn run(self, answering: BoxFuture<'static, Response>) -> Response {
+        let permit = Arc::clone(&self.app.in_flight).try_acquire_owned().ok();
+        let is_shed = !self.route.rules.is_essential && self.app.overload.should_shed();
+        let Some(permit) = permit.filter(|_| !is_shed) else {
+            let busy =
+                Problem::new(ErrorCode::Overloaded, "this server is busy; try again shortly");
+            return self.end(busy.into_response());
         };
+
+        let trace = self.trace.clone();
+        let counted = Box::pin(async move {
+            let _permit = permit;
+            trace::within(trace, answering).await
+        });
+        let work = RunToEnd::when(self.route.may_change(), counted);
+
+        let answered = timeout_at(self.started + ROUTE_TIME_MAX, work).await;
+        let response = answered.unwrap_or_else(|_| timeout_problem(self.method).into_response());
         self.end(response)
     }
 

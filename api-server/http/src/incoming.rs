@@ -17,9 +17,11 @@ use rowlock_client::Answered;
 use rowlock_client::buyers::Order;
 use rowlock_client::types::OrganisationId;
 use rowlock_proto::{BookingId, ErrorCode, EventId, TicketId};
+use tokio::time::Instant;
 
 use crate::claim::{Claim, FILE_BYTES_MIN, FREE_BYTES};
 use crate::drain::Unread;
+use crate::exchange::ROUTE_TIME_MAX;
 use crate::path::BASE;
 use crate::rules::{Idempotency, Rules};
 
@@ -39,6 +41,11 @@ pub struct Declaration {
 }
 
 impl Declaration {
+    /// True unless the route only reads.
+    pub fn may_change(&self) -> bool {
+        self.rules.idempotency != Idempotency::Safe
+    }
+
     /// Returns the path as the OpenAPI document has it.
     pub fn api_path(&self) -> &str {
         self.path.strip_prefix(BASE).unwrap_or(&self.path)
@@ -100,6 +107,8 @@ pub struct Incoming {
     /// The order that was read to check the token of a request that only reads.
     pub(crate) read_order: Option<Box<Answered<Order>>>,
     pub(crate) body: Unread,
+    /// The request's timeout does not stop a handler, so a body that never ends needs a deadline of its own.
+    pub(crate) body_deadline: Instant,
     claim: Option<Arc<Claim>>,
     /// SHA-256 of the body, once it was read as JSON.
     pub fingerprint: Option<[u8; 32]>,
@@ -119,6 +128,7 @@ impl Incoming {
             limits_customers: false,
             read_order: None,
             body: Unread(body),
+            body_deadline: Instant::now() + ROUTE_TIME_MAX,
             claim: None,
             fingerprint: None,
             parameters: Vec::new(),

@@ -22,6 +22,7 @@ pub mod repeats;
 pub mod reply;
 pub mod route;
 pub mod rules;
+mod run_to_end;
 mod scan;
 pub mod serve;
 mod slow_client;

@@ -25,6 +25,7 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use tower::Service as _;
 
+use crate::run_to_end::RunToEnd;
 use crate::slow_client::SlowClientTimeout;
 
 /// Default limit of concurrent connections.
@@ -120,8 +121,11 @@ async fn serve_connection(
 ) {
     let service = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(ConnectInfo(peer));
+
+        // If the hang-up arrives together with the request, hyper drops the future before the router has seen it.
+        let may_change = !request.method().is_safe();
         // A router is always ready.
-        router.clone().call(request)
+        RunToEnd::when(may_change, router.clone().call(request))
     });
     let connection = builder.serve_connection(TokioIo::new(stream), service).with_upgrades();
     let mut connection = pin!(connection);

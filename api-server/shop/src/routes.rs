@@ -88,7 +88,7 @@ pub fn pages(
         GET "/find-booking" => guest::find_form: AnyVisitor, NoKeys, NoBody, Safe, session: Cached;
         POST "/find-booking" => guest::find: AnyForm, NoKeys, KiB(64), Unkeyed, session: Cached,
             rate_limit: Also(Policy::Mail);
-        GET RETURN_PATH => payment_return::resume: AnyVisitor, NoKeys, NoBody, Safe, order_links: OrderLinks::AnyPath;
+        GET RETURN_PATH => payment_return::resume: AnyVisitor, NoKeys, NoBody, Unkeyed, order_links: OrderLinks::AnyPath;
         GET "/tickets/{ticketId}" => ticket_pages::show: TicketVisitor, NoKeys, NoBody, Safe;
         GET "/tickets/{ticketId}/send" => ticket_pages::send_form: TicketVisitor, NoKeys, NoBody, Safe;
         POST "/tickets/{ticketId}/send" => ticket_pages::send: TicketForm, NoKeys, KiB(64),

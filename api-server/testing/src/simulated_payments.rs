@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use api_app::app::{App, Options};
-use api_app::money::payment::pay::{Paid, Payment, pay_in_current_task};
+use api_app::money::payment::pay::{Paid, Payment, charge};
 use api_app::money::payment::reconcile::Reconciler;
 use api_app::request::Request;
 use api_app::tokens::Tokens;
@@ -62,7 +62,7 @@ impl Payments {
             request: Request::from_number(name),
             fingerprint: [0; 32],
         };
-        match pay_in_current_task(&self.app, payment).await.map_err(|problem| problem.code())? {
+        match charge(&self.app, payment).await.map_err(|problem| problem.code())? {
             Paid::Done(booking) => Ok(booking),
             Paid::Action { .. } => Err(ErrorCode::PaymentActionRequired),
         }

@@ -99,7 +99,6 @@ pub(crate) struct Server {
     pub(crate) old_events: HashSet<EventId>,
     router: Router,
     inbox: Arc<Inbox>,
-    email_permits: u32,
     /// For each shard, the revision up to which emails were sent.
     revisions: Vec<u64>,
     last_number: u64,
@@ -141,7 +140,6 @@ impl Server {
 
         let mut server = Self {
             router: rowlock_api_server::router(app.clone()),
-            email_permits: app.email_permits.available_permits().try_into().unwrap(),
             app,
             node,
             transport,
@@ -239,7 +237,7 @@ impl Server {
     /// Runs the consumers of the feeds until nothing is left, and returns the emails since the last call.
     pub(crate) async fn take_emails(&mut self) -> Vec<Email> {
         loop {
-            drop(self.app.email_permits.acquire_many(self.email_permits).await.unwrap());
+            self.app.email_queue.until_finished().await;
 
             let before = self.revisions.clone();
             self.consume_feeds(true).await;

@@ -51,7 +51,6 @@ pub(crate) struct InProcess {
     pub(crate) faults: Option<Faults>,
     pub(crate) server: Server,
     inbox: Arc<Inbox>,
-    email_permits: u32,
     emailed_revision: Cell<u64>,
     /// If set, the model is also told that there are faults, since it then demands the least.
     doctored: Option<Doctored>,
@@ -61,15 +60,7 @@ impl InProcess {
     pub(crate) fn new(doctored: Option<Doctored>) -> Self {
         let inbox = Arc::new(Inbox::default());
         let server = Server::with(|it| it.mailer = Arc::<Inbox>::clone(&inbox)).without_search();
-        let email_permits = server.app.email_permits.available_permits().try_into().unwrap();
-        Self {
-            faults: None,
-            server,
-            inbox,
-            email_permits,
-            emailed_revision: Cell::new(0),
-            doctored,
-        }
+        Self { faults: None, server, inbox, emailed_revision: Cell::new(0), doctored }
     }
 }
 
@@ -111,13 +102,12 @@ impl Servers for InProcess {
     }
 
     fn take_emails(&self) -> LocalBoxFuture<'_, Vec<Email>> {
-        let Self { server, inbox, email_permits, emailed_revision, doctored, .. } = self;
+        let Self { server, inbox, emailed_revision, doctored, .. } = self;
         Box::pin(async move {
             let changes = server.cluster.changes(emailed_revision.get()).await;
             emailed_revision.set(changes.last().map_or(emailed_revision.get(), |it| it.revision));
             let mut notifier = Notifier::new(server.app.clone(), Transport::Email);
             notifier.changes(ShardId(0), &changes).await.unwrap();
-            drop(server.app.email_permits.acquire_many(*email_permits).await.unwrap());
             let mut emails = std::mem::take(&mut *inbox.0.lock().unwrap());
             if *doctored == Some(Doctored::EmailsLost) {
                 emails.clear();

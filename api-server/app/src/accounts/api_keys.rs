@@ -286,7 +286,8 @@ pub async fn create(
         }
         return Err(problem);
     }
-    emails::send_change_alert(app, caller.user, Change::ApiKeyCreated);
+    let alerted = emails::send_change_alert(app, caller.user, Change::ApiKeyCreated).await;
+    alerted.map_err(Problem::after_side_effect)?;
     Ok((Key { id, grant, quota: None }, ApiKeyToken { user: caller.user, key: id, secret }.text()))
 }
 
@@ -315,9 +316,13 @@ pub async fn create_for_organisation(
     let secret = app.tokens.derive_secret("organisation key", &parts);
     let grant = ApiKey { secret: hash(&secret), ..grant };
     let stored = keys.store(call, id, Some(grant.clone())).await;
-    // After an unknown outcome the key may exist, and its repeat would alert nobody.
-    if !is_repeat && stored.as_ref().err().is_none_or(|it| it.code() == ErrorCode::UnknownOutcome) {
-        emails::send_key_created(app, &found.organisation, caller.user, &grant, event_of(&grant));
+
+    // After an unknown outcome the key may exist. An earlier attempt may also have stored it, and failed at the alert.
+    let may_exist = stored.as_ref().err().is_none_or(|it| it.code() == ErrorCode::UnknownOutcome);
+    if may_exist && (!is_repeat || app.is_resumed()) {
+        let event = event_of(&grant);
+        let alert = emails::send_key_created(app, &found.organisation, caller.user, &grant, event);
+        Box::pin(alert).await.map_err(Problem::after_side_effect)?;
     }
     stored?;
     let token = OrganisationKeyToken { organisation, key: id, secret }.text();

@@ -130,7 +130,7 @@ async fn account_of(
             return Err(removed_problem());
         }
         // The alert goes first: after a failure the link may exist, and the next sign-in would tell nobody.
-        emails::send_change_alert(app, entry.id, Change::IdentityLinked);
+        emails::send_change_alert(app, entry.id, Change::IdentityLinked).await?;
         link_to(entry.id, account.passwords).await?;
         return Ok((entry, account.passwords));
     }
@@ -142,7 +142,7 @@ async fn account_of(
     if is_verified {
         mark_verified(app, id).await?;
     } else {
-        emails::send_verification(app, &entry);
+        emails::send_verification(app, &entry).await?;
     }
     Ok((entry, 0))
 }

@@ -82,7 +82,7 @@ pub async fn register(
     if !same {
         return Err(Problem::key_reused());
     }
-    emails::send_verification(app, &user);
+    emails::send_verification(app, &user).await.map_err(Problem::after_side_effect)?;
     sessions::open(app, user, 0, session_seed(app, request))
         .await
         .map_err(Problem::after_side_effect)
@@ -182,9 +182,11 @@ pub async fn change_password(
         app.inventory.set_password(user, hash, PasswordProof::Passwords(passwords)).await?;
         app.sessions.invalidate(user);
         passwords += 1;
-        let left = if revoke_keys { 0 } else { keys };
-        emails::send_change_alert(app, user, Change::PasswordChanged(left));
     }
+
+    // A repeat sends the alert too, since its first attempt may have failed here. That failure must not spare the keys.
+    let left = if revoke_keys { 0 } else { keys };
+    let alerted = emails::send_change_alert(app, user, Change::PasswordChanged(left)).await;
     if revoke_keys {
         // Read again: a key may have been created while the password was checked.
         let account = app.inventory.account(user).await;
@@ -194,6 +196,8 @@ pub async fn change_password(
             revoked.map_err(|error| Problem::from(error).after_side_effect())?;
         }
     }
+    alerted.map_err(Problem::after_side_effect)?;
+
     sessions::open(app, entry, passwords, session_seed(app, request))
         .await
         .map_err(Problem::after_side_effect)

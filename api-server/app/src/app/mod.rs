@@ -38,7 +38,7 @@ use rowlock_client::types::{Event, EventId, VenueId};
 use rowlock_client::{Client, Error};
 use rowlock_location::Location;
 use rowlock_proto::{SeatMapHash, Slot, UserId};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 use tokio_util::sync::CancellationToken;
 
 use self::change_backlog::ChangeBacklog;
@@ -85,11 +85,7 @@ use crate::tokens::oidc::Issuers;
 
 /// Limit of concurrent requests, most of which wait for other servers. Further requests get a 503 at once. If the CPUs
 /// are saturated, `overload` refuses requests before this limit is reached.
-const IN_FLIGHT_MAX: usize = 4_096;
-/// Limit of emails that are being written and queued at once. Beyond it, requests that would send an email get 503.
-const EMAILS_MAX: u32 = 1_024;
-/// Limit of emails that are being retried because they could not be written. Further ones are dropped.
-const EMAIL_RETRIES_MAX: u32 = 4_096;
+const IN_FLIGHT_MAX: u32 = 4_096;
 
 /// Limit of unsigned provider webhooks that are handled at once. Each causes a call to the provider.
 const UNSIGNED_WEBHOOKS_MAX: usize = 4;
@@ -309,10 +305,6 @@ pub struct Parts {
     pub(crate) other_hosts: Vec<String>,
     pub pictures: Pictures,
     link_prefix: String,
-    /// One permit for each email that is being written and queued.
-    pub email_permits: Arc<Semaphore>,
-    /// An email that fails trades its permit for one of these, so that retries for a dead shard keep no new email out.
-    pub(crate) email_retry_permits: Semaphore,
     /// One permit for each unsigned webhook that is being handled.
     pub(crate) unsigned_webhook_permits: Semaphore,
     pub metrics: Metrics,
@@ -322,8 +314,8 @@ pub struct Parts {
     pub visits: Option<Arc<Visits>>,
     pub seller: String,
     pub fleet: Fleet,
-    /// Limits concurrent requests: each running request holds one permit.
-    pub in_flight: Semaphore,
+    /// Limits concurrent requests: each running request holds one permit, also after its caller has left.
+    pub in_flight: Arc<Semaphore>,
     pub body_budget: Arc<BodyBudget>,
     pub overload: Overload,
     stopping: CancellationToken,
@@ -354,10 +346,10 @@ impl App {
         run_blocking(&self.renderers, move || language.sync_scope(render)).await
     }
 
-    /// Waits until the emails that requests have begun in the background are accepted or queued.
-    pub async fn until_emails_are_queued(&self) {
-        drop(self.email_permits.acquire_many(EMAILS_MAX).await);
-        drop(self.email_retry_permits.acquire_many(EMAIL_RETRIES_MAX).await);
+    /// Waits until all requests have ended, also those whose callers have left. New ones are refused from now until the
+    /// result is dropped.
+    pub async fn finish_requests(&self) -> SemaphorePermit<'_> {
+        self.in_flight.acquire_many(IN_FLIGHT_MAX).await.expect("the semaphore is never closed")
     }
 
     pub fn new(
@@ -442,8 +434,6 @@ impl App {
             link_prefix: options.link_prefix,
             imports: Arc::new(Semaphore::new(IMPORTS_MAX)),
             plan_requests: Arc::new(Semaphore::new(PLAN_REQUESTS_MAX)),
-            email_permits: Arc::new(Semaphore::new(EMAILS_MAX as usize)),
-            email_retry_permits: Semaphore::new(EMAIL_RETRIES_MAX as usize),
             unsigned_webhook_permits: Semaphore::new(UNSIGNED_WEBHOOKS_MAX),
             metrics,
             has_metrics_listener: options.has_metrics_listener,
@@ -452,7 +442,7 @@ impl App {
             visits: options.visits,
             seller: options.seller,
             fleet: Fleet::default(),
-            in_flight: Semaphore::new(IN_FLIGHT_MAX),
+            in_flight: Arc::new(Semaphore::new(IN_FLIGHT_MAX as usize)),
             body_budget: Arc::default(),
             overload: Overload::default(),
             stopping: CancellationToken::new(),

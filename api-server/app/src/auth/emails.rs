@@ -1,8 +1,4 @@
 //! Account emails: links that verify an address or reset a password, links to orders, invitations and alerts.
-//!
-//! A request for an email does not reveal whether the account exists: the response is sent before the lookup.
-
-use std::time::Duration;
 
 use api_base::email::Email;
 use api_base::i18n::{Language, t};
@@ -12,19 +8,17 @@ use api_base::time;
 use api_domain::movements;
 use api_domain::owner::buyer_email;
 use futures_util::FutureExt as _;
-use futures_util::future::BoxFuture;
 use http::Uri;
+use rowlock_client::Error;
 use rowlock_client::accounts::{ApiKey, LinkPurpose, PasswordProof};
 use rowlock_client::organisations::{MemberRole, Organisation};
 use rowlock_client::types::{
     Booking, BookingId, BookingState, Event, EventId, OrganisationId, UserEntry, UserId,
 };
-use rowlock_client::{Error, key};
 use rowlock_proto::ErrorCode;
-use tokio::sync::OwnedSemaphorePermit;
 
 use super::secrets::{EmailToken, hash};
-use super::{identities, orders, person, sessions};
+use super::{identities, orders, sessions};
 use crate::access::{find, sold_by};
 use crate::app::{App, Call};
 use crate::brand::{email_body, language};
@@ -39,39 +33,24 @@ const RESET_MS: u64 = 60 * 60 * 1_000;
 const VERIFY_MS: u64 = 3 * 24 * 60 * 60 * 1_000;
 /// Limit of booking links in one email, newest first.
 const LINKS_MAX: usize = 20;
-/// Pauses between the attempts to write an email in the background: five minutes in all.
-const RETRY_PAUSES_S: [u64; 11] = [1, 2, 4, 8, 15, 30, 30, 30, 60, 60, 60];
 
-/// Sends an email for resetting a forgotten password, if there is such an account. After the reset, the user is
-/// redirected to the shop path `next`.
-pub async fn send_reset(app: &App, email: &str, next: &str) -> Result<(), Problem> {
-    require_mailer(app)?;
-    let email = key::normal_email(email);
-    let next = next.to_owned();
-    rate_limit::check_account(&app.limiter, Policy::MailAccount, &email).await?;
-    send_in_background(app, move |app| async move {
-        let user = match app.inventory.user_by_email(&email).await {
-            Ok(found) => found.value,
-            Err(Error::Refused(_)) => return Ok(()),
-            Err(error) => return Err(error.into()),
-        };
-        send_link(&app, &user, LinkPurpose::Reset, &next).await
-    })
+/// Sends an email for resetting a forgotten password, if there is such an account. Its duration reveals that, so requests
+/// go through `notify::lookups`.
+pub(crate) async fn send_reset(app: &App, email: &str, next: &str) -> Result<(), Problem> {
+    let Some(user) = find::optional(app.inventory.user_by_email(email).await)? else {
+        return Ok(());
+    };
+    send_link(app, &user.value, LinkPurpose::Reset, next).await
 }
 
 /// Sends the user an email with a link that verifies their address.
-pub(crate) fn send_verification(app: &App, user: &UserEntry) {
-    if !app.mailer.is_configured() {
-        return;
-    }
+pub(crate) async fn send_verification(app: &App, user: &UserEntry) -> Result<(), Problem> {
     let user = user.clone();
-    // A failure is ignored, since the user can request the email again.
-    drop(send_in_background(app, move |app| async move {
-        send_link(&app, &user, LinkPurpose::Verify, "/").await
-    }));
+    deliver(app, move |app| async move { send_link(&app, &user, LinkPurpose::Verify, "/").await })
+        .await
 }
 
-/// Like `send_verification`, but at the user's own request: rate-limited, and a failure is returned.
+/// Like `send_verification`, but at the user's own request: rate-limited, and a refusal is returned.
 pub async fn resend_verification(Call { app, caller, .. }: &Call) -> Result<(), Problem> {
     let user = app.inventory.user(caller.user).await?.value;
     require_mailer(app)?;
@@ -86,84 +65,28 @@ pub fn require_mailer(app: &App) -> Result<(), Problem> {
     Err(Problem::new(ErrorCode::Unavailable, "email is not configured on this server"))
 }
 
-/// Runs a job that sends at most one email, or remembers those that it has sent. Its request has been answered, so it is
-/// repeated while the cluster is down.
-pub(crate) fn send_in_background<F>(
-    app: &App,
-    job: impl FnOnce(App) -> F + Clone + Send + 'static,
-) -> Result<(), Problem>
+/// Runs a job that writes the emails of a change. Returns once the mail server has accepted them, or they are stored.
+///
+/// It fails only with a server error, after which the caller repeats the request. A job that is refused, as by a rate limit,
+/// counts as a dropped email, since its refusal would claim that the change was not made.
+pub(crate) async fn deliver<F>(app: &App, job: impl FnOnce(App) -> F) -> Result<(), Problem>
 where
     F: Future<Output = Result<(), Problem>> + Send + 'static,
 {
     if !app.mailer.is_configured() || app.is_replay() {
         return Ok(());
     }
-    let permit = std::sync::Arc::clone(&app.email_permits).try_acquire_owned();
-    let permit = permit.map_err(|_| {
-        app.email_queue.give_up("too many emails are being sent");
-        Problem::new(ErrorCode::Overloaded, "too many emails are being sent; try again later")
-    })?;
-    // Boxed, so that tokio's task code is not compiled again for each kind of job.
-    let attempt = Box::new(move |app: App| job.clone()(app).boxed());
-    // Uses the request's language, since the requester is most likely the recipient.
-    app.spawn(|app| Language::current().scope(retry(app, permit, attempt)).boxed());
-    Ok(())
-}
 
-/// The way in which an email gets into the queue.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Delivery {
-    /// The caller goes on at once. The email is lost if the server dies before it is queued.
-    Background,
-    /// The caller waits, and learns of a failure.
-    Awaited,
-}
-
-impl Delivery {
-    pub(crate) async fn send<F>(
-        self,
-        app: &App,
-        job: impl FnOnce(App) -> F + Clone + Send + 'static,
-    ) -> Result<(), Problem>
-    where
-        F: Future<Output = Result<(), Problem>> + Send + 'static,
-    {
-        match self {
-            Self::Awaited if app.mailer.is_configured() => job(app.clone()).boxed().await,
-            Self::Awaited => Ok(()),
-            Self::Background => {
-                // An email that is refused here is counted as given up.
-                drop(send_in_background(app, job));
-                Ok(())
-            }
-        }
-    }
-}
-
-type SendFuture = BoxFuture<'static, Result<(), Problem>>;
-
-async fn retry(
-    app: App,
-    permit: OwnedSemaphorePermit,
-    mut attempt: Box<dyn FnMut(App) -> SendFuture + Send>,
-) {
-    let mut pauses_s = RETRY_PAUSES_S.into_iter();
-    let (mut first_permit, mut retry_permit) = (Some(permit), None);
-    while let Err(problem) = attempt(app.clone()).await {
-        let code = problem.code();
-        let Some(pause_s) = pauses_s.next().filter(|_| code.http_status() >= 500) else {
+    // The job's commands are no steps of the request, since a repeat writes its emails anew. It uses the request's
+    // language, since the requester is most likely the recipient.
+    let sending = job(app.for_attempt(None)).boxed();
+    match Language::current().scope(sending).await {
+        Err(problem) if !problem.status().is_server_error() => {
             // Only the code is logged, since the detail may name the recipient.
-            app.email_queue.give_up(code.as_str());
-            return;
-        };
-        retry_permit = retry_permit.or_else(|| app.email_retry_permits.try_acquire().ok());
-        if retry_permit.is_none() {
-            app.email_queue.give_up("too many emails are being retried");
-            return;
+            app.email_queue.give_up(problem.code().as_str());
+            Ok(())
         }
-        // Released last, so that a server that stops always finds one permit to wait for.
-        drop(first_permit.take());
-        tokio::time::sleep(Duration::from_secs(pause_s)).await;
+        sent => sent,
     }
 }
 
@@ -220,12 +143,13 @@ pub(crate) enum Change {
     TicketsRedirected(BookingId, String),
 }
 
-/// Emails the user, in the background, about a security-relevant change to their account.
-pub(crate) fn send_change_alert(app: &App, user: UserId, change: Change) {
-    if !app.mailer.is_configured() {
-        return;
-    }
-    drop(send_in_background(app, move |app| async move {
+/// Emails the user about a security-relevant change to their account.
+pub(crate) async fn send_change_alert(
+    app: &App,
+    user: UserId,
+    change: Change,
+) -> Result<(), Problem> {
+    let job = move |app: App| async move {
         let user = match app.inventory.user(user).await {
             Ok(found) => found.value.user,
             // Users of external OIDC issuers have no stored email address.
@@ -264,7 +188,8 @@ pub(crate) fn send_change_alert(app: &App, user: UserId, change: Change) {
             base
         );
         send_email(&app, user.email, t!("Your account has changed"), text).await
-    }));
+    };
+    deliver(app, job).await
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -281,7 +206,6 @@ pub(crate) async fn send_address_change(
     booking: &Booking,
     before: &str,
     AddressChange { by_staff, keeps_codes, has_other_dates }: AddressChange,
-    delivery: Delivery,
 ) -> Result<(), Problem> {
     let (booking, to) = (booking.clone(), before.to_owned());
     let job = move |app: App| async move {
@@ -347,20 +271,26 @@ pub(crate) async fn send_address_change(
         });
         app.email_queue.submit_for(&app.inventory, by_staff.then(|| seller_of(&event)), email).await
     };
-    delivery.send(app, job).await
+    deliver(app, job).await
 }
 
 /// Tells a friend without an account that the sender has taken their ticket back.
-pub fn send_taken_back(app: &App, to: String, event: &Event, by_staff: bool) {
+pub async fn send_taken_back(
+    app: &App,
+    to: String,
+    event: &Event,
+    by_staff: bool,
+) -> Result<(), Problem> {
     let (seller, event) = (by_staff.then(|| seller_of(event)), event.spec.name.clone());
-    drop(send_in_background(app, move |app| async move {
+    let job = move |app: App| async move {
         let text = t!(
             "The person who sent you a ticket for {0} has taken it back. Its code no longer works.\n",
             event
         );
         let subject = t!("Your ticket was taken back: {0}", event);
         send_email_for(&app, seller, to, &subject, text).await
-    }));
+    };
+    deliver(app, job).await
 }
 
 /// Tells a former holder that the organiser has recalled their tickets for these dates.
@@ -368,7 +298,6 @@ pub(crate) async fn send_recalled(
     app: &App,
     dates: Vec<Booking>,
     to: String,
-    delivery: Delivery,
 ) -> Result<(), Problem> {
     let job = move |app: App| async move {
         let Some(first) = dates.first() else { return Ok(()) };
@@ -404,52 +333,52 @@ pub(crate) async fn send_recalled(
         });
         app.email_queue.submit_for(&app.inventory, Some(seller_of(event)), email).await
     };
-    delivery.send(app, job).await
+    deliver(app, job).await
 }
 
-/// Sends the links of all guest bookings with this address, if there are any.
-pub async fn send_booking_links(app: &App, email: &str) -> Result<(), Problem> {
-    require_mailer(app)?;
-    let email = person::plain_address(email);
-    rate_limit::check_account(&app.limiter, Policy::MailAccount, &email).await?;
-    send_in_background(app, move |app| async move {
-        let found = orders::bookings_of_address(&app, &email, LINKS_MAX).await?;
-        let mut lines = String::new();
-        let bought = found.into_iter().filter(|(_, it)| {
-            let is_owed_money = movements::refunds(it).any(|refund| refund.is_owed());
-            it.state == BookingState::Confirmed || it.state == BookingState::Held || is_owed_money
-        });
-        for (listing, order) in bought {
-            if !sold_by::notifies(&app, &order).await? {
-                continue;
-            }
-            let event = app.cached_event(listing.event).await?;
-            let (name, date) = (&event.spec.name, event.spec.date_ms);
-            let date = time::display_long(date, &event.spec.time_zone);
-            let link = orders::link(&app, &order).unwrap_or_default();
-            lines += &if order.state == BookingState::Held {
-                format!("{}: {}\n{link}\n\n", t!("Renew your season ticket"), order.extras.channel)
-            } else {
-                format!("{name}, {date}\n{link}\n\n")
-            };
+/// Sends the links of all guest bookings with this address, if there are any. Its duration reveals that, so requests go
+/// through `notify::lookups`.
+pub(crate) async fn send_booking_links(app: &App, email: String) -> Result<(), Problem> {
+    let found = orders::bookings_of_address(app, &email, LINKS_MAX).await?;
+    let mut lines = String::new();
+    let bought = found.into_iter().filter(|(_, it)| {
+        let is_owed_money = movements::refunds(it).any(|refund| refund.is_owed());
+        it.state == BookingState::Confirmed || it.state == BookingState::Held || is_owed_money
+    });
+    for (listing, order) in bought {
+        if !sold_by::notifies(app, &order).await? {
+            continue;
         }
-        if lines.is_empty() {
-            return Ok(());
-        }
-        let text = t!(
-            "Here are your orders and their tickets:\n\n{0}Don't forward this email: anyone who has it can use the tickets.\n",
-            lines
-        );
-        let links = write_email(&app, email.clone(), t!("Your orders"), text).await;
-        app.email_queue
-            .submit_to(&app.inventory, Recipient::Guest(email), links, Priority::Personal)
-            .await
-    })
+        let event = app.cached_event(listing.event).await?;
+        let (name, date) = (&event.spec.name, event.spec.date_ms);
+        let date = time::display_long(date, &event.spec.time_zone);
+        let link = orders::link(app, &order).unwrap_or_default();
+        lines += &if order.state == BookingState::Held {
+            format!("{}: {}\n{link}\n\n", t!("Renew your season ticket"), order.extras.channel)
+        } else {
+            format!("{name}, {date}\n{link}\n\n")
+        };
+    }
+    if lines.is_empty() {
+        return Ok(());
+    }
+    let text = t!(
+        "Here are your orders and their tickets:\n\n{0}Don't forward this email: anyone who has it can use the tickets.\n",
+        lines
+    );
+    let links = write_email(app, email.clone(), t!("Your orders"), text).await;
+    app.email_queue
+        .submit_to(&app.inventory, Recipient::Guest(email), links, Priority::Personal)
+        .await
 }
 
 /// Notifies the owners of an organisation that one of its webhooks is disabled. Names only the host, since the URL may
 /// contain a secret.
-pub(crate) fn send_webhook_disabled(app: &App, organisation: &Organisation, url: &str) {
+pub(crate) async fn send_webhook_disabled(
+    app: &App,
+    organisation: &Organisation,
+    url: &str,
+) -> Result<(), Problem> {
     let host = url.parse::<Uri>().ok().and_then(|uri| uri.host().map(str::to_owned));
     let (host, name) = (host.unwrap_or_default(), organisation.name.clone());
     send_to_owners(app, organisation, move |_| async move {
@@ -461,17 +390,18 @@ pub(crate) fn send_webhook_disabled(app: &App, organisation: &Organisation, url:
             host
         );
         (t!("A webhook is disabled").to_owned(), text)
-    });
+    })
+    .await
 }
 
 /// Alerts the owners of an organisation to a new API key, which is a door link if it has an `event`.
-pub(crate) fn send_key_created(
+pub(crate) async fn send_key_created(
     app: &App,
     organisation: &Organisation,
     creator: UserId,
     key: &ApiKey,
     event: Option<EventId>,
-) {
+) -> Result<(), Problem> {
     let (name, key) = (format!("{:?}", organisation.name), key.clone());
     send_to_owners(app, organisation, move |app| async move {
         // The alert matters more than its details, so ids stand in for names that can't be read.
@@ -503,17 +433,18 @@ pub(crate) fn send_key_created(
             app.public_url
         );
         (t!("A new API key for your organisation").to_owned(), text)
-    });
+    })
+    .await
 }
 
 /// Asks the owners to review the API keys, and the webhooks at `hosts`, of a member who has lost their role.
-pub(crate) fn send_review_request(
+pub(crate) async fn send_review_request(
     app: &App,
     organisation: &Organisation,
     member: String,
     keys: Vec<String>,
     hosts: Vec<String>,
-) {
+) -> Result<(), Problem> {
     let name = format!("{:?}", organisation.name);
     send_to_owners(app, organisation, move |app| async move {
         let keys = keys.iter().map(|key| t!("API key {0}", format!("{key:?}")));
@@ -528,23 +459,28 @@ pub(crate) fn send_review_request(
             app.public_url
         );
         (t!("Review your organisation's keys").to_owned(), text)
-    });
+    })
+    .await
 }
 
-/// Emails all owners of an organisation, in the background and in its language. `write` returns subject and text.
-fn send_to_owners<F>(
+/// Emails all owners of an organisation, in its language. `write` returns subject and text. A failure keeps none of the
+/// others back.
+async fn send_to_owners<F>(
     app: &App,
     organisation: &Organisation,
     write: impl FnOnce(App) -> F + Clone + Send + 'static,
-) where
+) -> Result<(), Problem>
+where
     F: Future<Output = (String, String)> + Send + 'static,
 {
-    if !app.mailer.is_configured() {
-        return;
-    }
-    let owners = organisation.members.iter().filter(|(_, role)| *role == MemberRole::Owner);
     let language = Language::parse(&organisation.language).unwrap_or_else(Language::current);
-    for &(owner, _) in owners {
+
+    let mut all_sent = Ok(());
+    for &(owner, role) in &organisation.members {
+        if role != MemberRole::Owner {
+            continue;
+        }
+
         let write = write.clone();
         let job = move |app: App| async move {
             let to = match app.inventory.user(owner).await {
@@ -556,8 +492,10 @@ fn send_to_owners<F>(
             let (subject, text) = write(app.clone()).await;
             send_email(&app, to, &subject, text).await
         };
-        drop(language.sync_scope(|| send_in_background(app, job)));
+        let sent = language.scope(deliver(app, job)).await;
+        all_sent = all_sent.and(sent);
     }
+    all_sent
 }
 
 /// Invites somebody to an organisation. To join, the recipient must be signed in with the invited address.

@@ -113,11 +113,10 @@ pub async fn update_user(
     // even if SMS was off, since another request may have enabled it meanwhile.
     if number_changed {
         app.inventory.set_texts(user.id, false).await?;
+        // The alert goes first: once the number has changed, the repeat of a failed request would tell nobody.
+        emails::send_change_alert(app, user.id, Change::PhoneChanged).await?;
     }
     app.inventory.update_user(user.id, patch, user.id, request.step_key()).await?;
-    if number_changed {
-        emails::send_change_alert(app, user.id, Change::PhoneChanged);
-    }
     if number_changed || wants_sms == Some(false) {
         app.inventory.set_texts(user.id, false).await?;
     }

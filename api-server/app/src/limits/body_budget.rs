@@ -5,7 +5,7 @@
 //! - An organisation leaves many uploads unfinished: it fills only its share, and the rest wait unread.
 //! - Many organisations do so with the largest bodies: room remains for a picture or an ordinary import.
 //! - Callers who manage nothing do so, with any number of accounts: together they have one share.
-//! - A body never ends, or its client leaves: the request times out or is dropped, and its reservation with it.
+//! - A body never ends, or its client leaves: reading it fails, at the latest with the request's timeout.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

@@ -68,17 +68,18 @@ impl DateChange {
     }
 }
 
-/// Writes to everybody but the buyer whose tickets `by` has changed, in the background.
-pub(crate) fn send(app: &App, dates: Vec<(BookingId, DateChange)>, by: UserId, key: RequestKey) {
-    if dates.is_empty() {
-        return;
-    }
-
-    // All attempts of the job share the notifier, which remembers whom it has written to.
-    let notifier = Notifier::without_feed(&app.for_attempt(None));
-    drop(emails::send_in_background(app, move |_| async move {
+/// Writes to everybody but the buyer whose tickets `by` has changed.
+pub(crate) async fn send(
+    app: &App,
+    dates: Vec<(BookingId, DateChange)>,
+    by: UserId,
+    key: RequestKey,
+) -> Result<(), Problem> {
+    let job = move |app: App| async move {
+        let notifier = Notifier::without_feed(&app);
         Box::pin(notifier.notify_other_holders(&dates, by, key)).await.map_err(Problem::from)
-    }));
+    };
+    emails::deliver(app, job).await
 }
 
 impl Notifier {

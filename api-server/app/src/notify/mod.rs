@@ -32,6 +32,7 @@ mod combined;
 pub mod details;
 pub(crate) mod holders;
 mod lanes;
+pub mod lookups;
 mod moves;
 mod new_codes;
 mod new_date;

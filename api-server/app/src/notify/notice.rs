@@ -69,6 +69,26 @@ pub enum Queued {
         news: News,
         after: u32,
     },
+    /// Only stored from cluster version 5 on.
+    Lookup(Lookup),
+}
+
+/// A request for an email to an address that may be unknown.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub struct Lookup {
+    pub(super) address: String,
+    pub(super) kind: LookupKind,
+    /// The tag of the requester's language.
+    pub(super) language: String,
+}
+
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub(super) enum LookupKind {
+    /// A link that resets the password, and then leads to the shop path `next`.
+    Reset {
+        next: String,
+    },
+    BookingLinks,
 }
 
 impl Queued {

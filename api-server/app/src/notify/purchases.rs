@@ -28,7 +28,6 @@ use super::trigger::Trigger;
 use super::{NOBODY, Notifier};
 use crate::access::{moves, purchases, sold_by};
 use crate::app::App;
-use crate::auth::emails::Delivery;
 use crate::auth::{emails, orders};
 use crate::brand::email_body::{self, Block};
 use crate::brand::language::order_language;
@@ -40,11 +39,10 @@ pub(crate) async fn send_new_codes(
     app: &App,
     date: &Booking,
     key: RequestKey,
-    delivery: Delivery,
 ) -> Result<(), Problem> {
     let (id, holder) = (date.id, date.user);
     let change = TicketChange::Renewed { holder, version: 0, request: hash64(&key.to_bytes()) };
-    delivery.send(app, move |app| notify_now(app, id, Trigger::Changed(change), holder)).await
+    emails::deliver(app, move |app| notify_now(app, id, Trigger::Changed(change), holder)).await
 }
 
 /// Sends the buyer the tickets of all dates after a correction.
@@ -52,10 +50,9 @@ pub(crate) async fn send_tickets(
     app: &App,
     date: BookingId,
     key: RequestKey,
-    delivery: Delivery,
 ) -> Result<(), Problem> {
     let trigger = Trigger::Resent { nonce: hash64(&key.to_bytes()) };
-    delivery.send(app, move |app| notify_now(app, date, trigger, NOBODY)).await
+    emails::deliver(app, move |app| notify_now(app, date, trigger, NOBODY)).await
 }
 
 async fn notify_now(
@@ -67,10 +64,15 @@ async fn notify_now(
     Ok(Box::pin(Notifier::without_feed(&app).notify(date, trigger, by)).await?)
 }
 
-/// A failure leaves the change as it is, and the tickets can be sent again.
-pub(crate) fn send_new_seats(app: &App, date: BookingId, by: UserId, key: RequestKey) {
+/// Sends the buyer the tickets of all dates after they were reseated.
+pub(crate) async fn send_new_seats(
+    app: &App,
+    date: BookingId,
+    by: UserId,
+    key: RequestKey,
+) -> Result<(), Problem> {
     let trigger = Trigger::Changed(TicketChange::Exchanged { index: hash64(&key.to_bytes()) });
-    drop(emails::send_in_background(app, move |app| notify_now(app, date, trigger, by)));
+    emails::deliver(app, move |app| notify_now(app, date, trigger, by)).await
 }
 
 /// One date's part of a refund.
@@ -81,15 +83,16 @@ pub(crate) struct RefundedDate {
     pub(crate) at_desk: u64,
 }
 
-pub(crate) fn send_refund(
+pub(crate) async fn send_refund(
     app: &App,
     dates: Vec<RefundedDate>,
     keeps_tickets: bool,
     key: RequestKey,
-) {
-    drop(emails::send_in_background(app, move |app| async move {
+) -> Result<(), Problem> {
+    let job = move |app: App| async move {
         Box::pin(email_refund(&app, &dates, keeps_tickets, key)).await
-    }));
+    };
+    emails::deliver(app, job).await
 }
 
 async fn email_refund(

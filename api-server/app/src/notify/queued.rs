@@ -7,7 +7,7 @@ use rowlock_client::types::ShardId;
 use tokio_util::sync::CancellationToken;
 
 use super::notice::{Queued, Written};
-use super::{Notifier, Transport, renewals};
+use super::{Notifier, Transport, lookups, renewals};
 use crate::app::App;
 use crate::delivery::email_queue::{Outcome, Place, Prepared, Priority, Role};
 
@@ -15,7 +15,7 @@ use crate::delivery::email_queue::{Outcome, Place, Prepared, Priority, Role};
 const PAGE_BOOKINGS: u32 = 32;
 
 /// Works on a notice from the queue. Returns its new JSON too, if that has changed.
-async fn prepare(app: App, json: String) -> (Prepared, Option<String>) {
+pub(super) async fn prepare(app: App, json: String) -> (Prepared, Option<String>) {
     match serde_json::from_str(&json) {
         Ok(Queued::Order(mut notice)) => {
             let was_admitted = notice.is_admitted;
@@ -61,6 +61,7 @@ async fn prepare(app: App, json: String) -> (Prepared, Option<String>) {
                 Err(_) => (Prepared::Ended(Outcome::Outage), None),
             }
         }
+        Ok(Queued::Lookup(lookup)) => (Box::pin(lookups::prepare(&app, lookup)).await, None),
         Err(_) => (Prepared::Ended(Outcome::Unreadable), None),
     }
 }

@@ -47,11 +47,13 @@ pub(crate) async fn queue(app: &App, lead: &StoredOrder, news: News) -> Result<(
     app.email_queue.enqueue(&app.inventory, job).await
 }
 
-/// Like [`queue`], for a change that stands even if its email is lost.
-pub(crate) async fn tell_of_change(app: &App, lead: &StoredOrder, news: News) {
-    if Box::pin(queue(app, lead, news)).await.is_err() {
-        app.email_queue.give_up("the queue is full");
-    }
+/// Like [`queue`], for a change that has been made.
+pub(crate) async fn tell_of_change(
+    app: &App,
+    lead: &StoredOrder,
+    news: News,
+) -> Result<(), Problem> {
+    Box::pin(queue(app, lead, news)).await.map_err(Problem::after_side_effect)
 }
 
 /// Queues a mailing to all open renewals of a season.

@@ -26,14 +26,6 @@ pub async fn send_approved_tickets(app: &App, booking: BookingId) -> Result<(), 
     email_now(app, booking, Trigger::Sold).await
 }
 
-/// Sends an order's tickets to its buyer, in the background.
-fn send_tickets(app: &App, booking: BookingId) -> Result<(), Problem> {
-    emails::send_in_background(app, move |app| async move {
-        let trigger = Trigger::Resent { nonce: rand::random() };
-        Ok(email_now(&app, booking, trigger).await?)
-    })
-}
-
 /// Sends an order's tickets again, or says why that is impossible. If `by_staff` is true, it counts against the seller's
 /// budget.
 pub async fn send_tickets_again(
@@ -68,5 +60,10 @@ pub async fn send_tickets_again(
             .spend_on_booking(&app.inventory, &event, order.id, BookingEmail::Resent)
             .await?;
     }
-    send_tickets(app, order.id)
+
+    let (booking, trigger) = (order.id, Trigger::Resent { nonce: rand::random() });
+    let job = move |app: App| async move {
+        email_now(&app, booking, trigger).await.map_err(Problem::from)
+    };
+    emails::deliver(app, job).await
 }

@@ -53,7 +53,14 @@ impl Notifier {
             Written::OverBudget => {
                 self.lock_sent_keys().delayed += 1;
                 let job = notice.job(order, Priority::Delayed);
-                app.email_queue.add_or_drop(&app.inventory, job, Outcome::OverBudget).await;
+
+                // The feed or a mailing would wait for room in the queue, whereas a request can report the failure.
+                if self.follows_feed || self.priority != Priority::Personal {
+                    app.email_queue.add_or_drop(&app.inventory, job, Outcome::OverBudget).await;
+                } else {
+                    let delayed = app.email_queue.delay(&app.inventory, job).await;
+                    delayed.map_err(|problem| unavailable(problem.code().as_str()))?;
+                }
             }
         }
         Ok(())

@@ -25,7 +25,6 @@ use super::personal_data::forget_replaced_offers;
 use crate::access::order::OrderAccess;
 use crate::access::{Permission, find, purchases};
 use crate::app::{App, Call};
-use crate::auth::emails::Delivery;
 use crate::auth::orders;
 use crate::auth::person::plain_address;
 use crate::delivery::email_budget::BookingEmail;
@@ -308,7 +307,7 @@ impl<'a> Progress<'a> {
             dates,
         };
 
-        let sent = changed.send_emails(app, Delivery::Background).await;
+        let sent = Box::pin(changed.send_emails(app)).await;
         changed.update_lists(app).await?;
         sent?;
         changed.forget_addresses(app).await

@@ -222,5 +222,5 @@ pub async fn set_at_checkout(
 pub async fn send_links(app: &App, email: &str) -> Result<(), Problem> {
     let email = key::normal_email(email);
     check_email(&email)?;
-    emails::send_booking_links(app, &email).await
+    notify::lookups::request_booking_links(app, &email).await
 }

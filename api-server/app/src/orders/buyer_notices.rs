@@ -15,7 +15,7 @@ use rowlock_client::types::{Booking, BookingState, RequestKey, UserId};
 use super::personal_data;
 use crate::access::{find, load};
 use crate::app::App;
-use crate::auth::emails::{self, AddressChange, Change, Delivery};
+use crate::auth::emails::{self, AddressChange, Change};
 use crate::auth::person::plain_address;
 use crate::notify;
 use crate::seasons::holds::is_open_renewal;
@@ -111,12 +111,12 @@ impl<'a> Changed<'a> {
     }
 
     /// Writes to the buyer, to their old address, and to those who lost tickets. A failure keeps none of the others back.
-    pub(super) async fn send_emails(&self, app: &App, delivery: Delivery) -> Result<(), Problem> {
-        let to_friends = Box::pin(self.write_to_former_holders(app, delivery)).await;
+    pub(super) async fn send_emails(&self, app: &App) -> Result<(), Problem> {
+        let to_friends = Box::pin(self.write_to_former_holders(app)).await;
         let Some(named) = self.named.filter(|_| self.by != CLUSTER) else { return to_friends };
 
-        let to_old_address = Box::pin(self.write_to_old_address(app, named, delivery)).await;
-        let to_buyer = Box::pin(self.write_to_buyer(app, named, delivery)).await;
+        let to_old_address = Box::pin(self.write_to_old_address(app, named)).await;
+        let to_buyer = Box::pin(self.write_to_buyer(app, named)).await;
         let to_account = Box::pin(self.alert_account(app, named)).await;
         to_buyer.and(to_old_address).and(to_account).and(to_friends)
     }
@@ -135,17 +135,12 @@ impl<'a> Changed<'a> {
         let is_told = own_address == address || self.old_address == Some(&own_address);
         if !is_told && app.inventory.account(self.by).await?.value.verified_ms != 0 {
             let change = Change::TicketsRedirected(named.id, address.to_owned());
-            emails::send_change_alert(app, self.by, change);
+            emails::send_change_alert(app, self.by, change).await?;
         }
         Ok(())
     }
 
-    async fn write_to_old_address(
-        &self,
-        app: &App,
-        named: &StoredOrder,
-        delivery: Delivery,
-    ) -> Result<(), Problem> {
+    async fn write_to_old_address(&self, app: &App, named: &StoredOrder) -> Result<(), Problem> {
         if self.old_address == buyer_email(named) {
             return Ok(());
         }
@@ -164,17 +159,12 @@ impl<'a> Changed<'a> {
         };
         // If all tickets of the named booking were moved, the email is about the booking that has them.
         let subject = self.sold().next_back().unwrap_or(&named.booking);
-        emails::send_address_change(app, subject, old, change, delivery).await
+        emails::send_address_change(app, subject, old, change).await
     }
 
-    async fn write_to_buyer(
-        &self,
-        app: &App,
-        named: &StoredOrder,
-        delivery: Delivery,
-    ) -> Result<(), Problem> {
+    async fn write_to_buyer(&self, app: &App, named: &StoredOrder) -> Result<(), Problem> {
         if self.action == ChangeAction::NewCodes {
-            return Box::pin(self.send_new_codes(app, delivery)).await;
+            return Box::pin(self.send_new_codes(app)).await;
         }
 
         let recalls = self.action == ChangeAction::SetBuyerAndRecall;
@@ -184,13 +174,13 @@ impl<'a> Changed<'a> {
         let needs_link = is_open_renewal(named) && self.by != named.user;
         match self.sold().next_back().or(needs_link.then_some(&named.booking)) {
             Some(subject) if is_outdated && has_recipient => {
-                notify::purchases::send_tickets(app, subject.id, self.key, delivery).await
+                notify::purchases::send_tickets(app, subject.id, self.key).await
             }
             Some(_) | None => Ok(()),
         }
     }
 
-    async fn send_new_codes(&self, app: &App, delivery: Delivery) -> Result<(), Problem> {
+    async fn send_new_codes(&self, app: &App) -> Result<(), Problem> {
         let sold: Vec<&Booking> = self.sold().collect();
         let mut dates = Vec::new();
         for booking in sold {
@@ -202,10 +192,10 @@ impl<'a> Changed<'a> {
             dates.iter().flat_map(|(booking, context)| Ticket::all(booking, context)),
         );
         let Some(date) = date else { return Ok(()) };
-        notify::purchases::send_new_codes(app, date, self.key, delivery).await
+        notify::purchases::send_new_codes(app, date, self.key).await
     }
 
-    async fn write_to_former_holders(&self, app: &App, delivery: Delivery) -> Result<(), Problem> {
+    async fn write_to_former_holders(&self, app: &App) -> Result<(), Problem> {
         // A friend is another user for each ticket, so only addresses tell people apart.
         let mut dates_of: BTreeMap<String, Vec<Booking>> = BTreeMap::new();
         for date in &self.dates {
@@ -221,7 +211,7 @@ impl<'a> Changed<'a> {
         }
 
         for (address, dates) in dates_of {
-            emails::send_recalled(app, dates, address, delivery).await?;
+            emails::send_recalled(app, dates, address).await?;
         }
         Ok(())
     }

@@ -19,7 +19,6 @@ use crate::access::holding::Holding;
 use crate::access::order::VisibleOrder;
 use crate::access::{Permission, load, purchases};
 use crate::app::{App, Call};
-use crate::auth::emails::Delivery;
 use crate::auth::orders;
 use crate::limits::rate_limit::{self, Policy};
 use crate::seasons::holds::{is_open_renewal, may_be_of_season};
@@ -77,7 +76,7 @@ async fn replace_renewal_link(call: &Call, lead: &StoredOrder) -> Result<(), Pro
     count_email(app, lead.id, lead.user).await?;
 
     purchase::apply(app, change, request.key()).await.check()?;
-    notify::purchases::send_tickets(app, lead.id, request.key(), Delivery::Background).await
+    notify::purchases::send_tickets(app, lead.id, request.key()).await
 }
 
 /// Refuses a caller whose secret link was ended by another request than this one. A link that was ended without a new code
@@ -196,7 +195,7 @@ async fn renew_purchase(call: &Call, holding: &Holding) -> Result<bool, Problem>
 
     let date = Purchase::date_announcing_new_codes(orders.iter().flat_map(Order::tickets));
     if let Some(date) = date {
-        notify::purchases::send_new_codes(app, date, request.key(), Delivery::Background).await?;
+        notify::purchases::send_new_codes(app, date, request.key()).await?;
     }
     Ok(applied.booking(holding.order.id).is_some())
 }

@@ -12,7 +12,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use api_base::i18n::Language;
 use api_base::problem::Problem;
 use api_base::time;
 use api_domain::owner::{StoredOrder, buyer_email};
@@ -31,7 +30,6 @@ use super::buyer_notices::Changed;
 use crate::access::purchases;
 use crate::app::supervisor::supervise;
 use crate::app::{App, Call};
-use crate::auth::emails::Delivery;
 use crate::auth::orders;
 use crate::money::payment::unfinished::settled_purchase;
 use crate::{card_codes, purchase};
@@ -146,14 +144,9 @@ fn busy() -> Problem {
 
 /// Finishes the pending change of a root, if it has one. Returns false if all bookings have followed it, but it stays pending.
 ///
-/// This is a task of its own. It thus outlives a caller who hangs up, and its commands don't count as steps of a request
-/// that may be another one.
+/// Its commands don't count as steps of the caller's request, since the change may be that of another one.
 async fn finish(app: &App, root: BookingId, unsent: Unsent) -> Result<bool, Problem> {
-    let task = app.spawn(|app| {
-        let finishing = async move { follow_and_finish(&app, root, unsent).await }.boxed();
-        Language::current().scope(finishing).boxed()
-    });
-    task.await.map_err(|_| Problem::internal())?
+    follow_and_finish(&app.for_attempt(None), root, unsent).boxed().await
 }
 
 async fn follow_and_finish(app: &App, root: BookingId, unsent: Unsent) -> Result<bool, Problem> {
@@ -196,7 +189,7 @@ async fn announce_and_finish(
     let changed = Changed::by(purchase, change);
     Box::pin(changed.update_lists(app)).await?;
 
-    if let Err(problem) = Box::pin(changed.send_emails(app, Delivery::Awaited)).await {
+    if let Err(problem) = Box::pin(changed.send_emails(app)).await {
         if problem.code().http_status() >= 500 && unsent == Unsent::StaysPending {
             return Err(problem);
         }

@@ -97,8 +97,10 @@ pub async fn refund(
 
     // Friends are told even after an outage. Their tickets have ended, whether or not the caller repeats the request.
     let keeps_tickets = order.amount != 0;
+    let mut to_friends = Ok(());
     if !keeps_tickets {
-        holders::send(app, refunds_of(&applied), caller.user, request.step_key());
+        to_friends =
+            holders::send(app, refunds_of(&applied), caller.user, request.step_key()).await;
         change_subscription(call, &purchase, &applied, &given, &[]).await?;
     }
 
@@ -111,8 +113,10 @@ pub async fn refund(
             }
         }
 
-        notices::send_refund(app, refunded, keeps_tickets, request.key());
+        let to_buyer = notices::send_refund(app, refunded, keeps_tickets, request.key()).await;
+        to_buyer.map_err(Problem::after_side_effect)?;
     }
+    to_friends.map_err(Problem::after_side_effect)?;
     Box::pin(finish(app, &purchase, applied)).await
 }
 
@@ -154,15 +158,18 @@ pub async fn reseat(
     Box::pin(pay_out(call, &purchase, &mut applied)).await;
 
     let reseated = reseated_dates(&reseatings, &applied, app.is_resumed());
-    holders::send(app, reseated, caller.user, request.step_key());
+    let to_friends = holders::send(app, reseated, caller.user, request.step_key()).await;
     change_subscription(call, &purchase, &applied, &given, &order.take.seats).await?;
 
     // A repeat may have found all dates changed, by an attempt that died before its email.
     if is_final(&applied)
         && let Some(first) = reseatings.first()
     {
-        notices::send_new_seats(app, first.date.order.id, caller.user, request.step_key());
+        let date = first.date.order.id;
+        let to_buyer = notices::send_new_seats(app, date, caller.user, request.step_key()).await;
+        to_buyer.map_err(Problem::after_side_effect)?;
     }
+    to_friends.map_err(Problem::after_side_effect)?;
     Box::pin(finish(app, &purchase, applied)).await
 }
 

@@ -49,11 +49,13 @@ pub(super) async fn request_review(
     before: &Organisation,
     user: UserId,
     new: Option<MemberRole>,
-) {
-    let lost = |roles: &[MemberRole]| {
-        before.role_of(user).is_some_and(|it| roles.contains(&it))
-            && new.is_none_or(|it| !roles.contains(&it))
+) -> Result<(), Problem> {
+    // An earlier attempt may have made the change, and failed at the email. The member's old role is unknown then.
+    let had = |roles: &[MemberRole]| {
+        app.is_resumed() || before.role_of(user).is_some_and(|it| roles.contains(&it))
     };
+    let lost = |roles: &[MemberRole]| had(roles) && new.is_none_or(|it| !roles.contains(&it));
+
     // The member is gone whatever becomes of these reads, and an unknown author only makes the list longer.
     let grants = app.inventory.grants(before.id).await.unwrap_or_default();
     let is_due = |kind, id: u128, roles: &[MemberRole]| match grants
@@ -75,10 +77,13 @@ pub(super) async fn request_review(
     let hosts: Vec<_> = webhooks
         .filter_map(|(_, it)| Some(it.endpoint.url.parse::<Uri>().ok()?.host()?.to_owned()))
         .collect();
-    if before.role_of(user).is_some() && keys.len() + hosts.len() > 0 {
+    let was_member = app.is_resumed() || before.role_of(user).is_some();
+    if was_member && keys.len() + hosts.len() > 0 {
         let who = email_of(app, user).await.ok().flatten().unwrap_or_else(|| user.to_string());
         let mut others = before.clone();
         others.members.retain(|(member, _)| *member != user);
-        emails::send_review_request(app, &others, who, keys, hosts);
+        let sent = emails::send_review_request(app, &others, who, keys, hosts).await;
+        sent.map_err(Problem::after_side_effect)?;
     }
+    Ok(())
 }

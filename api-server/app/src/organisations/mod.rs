@@ -294,7 +294,7 @@ pub async fn set_role(
 ) -> Result<Position, Problem> {
     let at =
         found.change(&call.app, OrganisationOrder::SetRole(user, role), call.request.key()).await?;
-    Box::pin(authors::request_review(&call.app, &found.organisation, user, Some(role))).await;
+    Box::pin(authors::request_review(&call.app, &found.organisation, user, Some(role))).await?;
     Ok(at)
 }
 
@@ -317,7 +317,7 @@ async fn remove(
     let (id, order) = (organisation.id, OrganisationOrder::Remove(user));
     let at = change(app, id, order, principal, request.step_key()).await?;
     record_membership(app, user, id, at, false).await;
-    Box::pin(authors::request_review(app, organisation, user, None)).await;
+    Box::pin(authors::request_review(app, organisation, user, None)).await?;
     Ok(at)
 }
 

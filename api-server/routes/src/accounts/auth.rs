@@ -4,6 +4,7 @@ use api_app::accounts::{self, Registration, issuer_accounts};
 use api_app::app::Call;
 use api_app::auth::emails;
 use api_app::auth::sessions::{self, Session};
+use api_app::notify::lookups;
 use api_app::tokens::code_flow::SignInAttempt;
 use api_base::problem::Problem;
 use api_base::query::Query;
@@ -270,7 +271,7 @@ pub(crate) async fn request_password_reset(
     call: Call<()>,
     body: Json<PasswordResetRequest>,
 ) -> Result<Response, Problem> {
-    emails::send_reset(&call.app, &body.value.email, "/").await?;
+    lookups::request_reset(&call.app, &body.value.email, "/").await?;
     Ok(StatusCode::ACCEPTED.into_response())
 }
 

@@ -209,7 +209,7 @@ pub(crate) async fn update(
     body: Json<SeasonChange>,
 ) -> Result<Response, Problem> {
     let changed = setup::change(&call, &season.value, body.value).await?;
-    Box::pin(reminders::announce_prices(&call, &season.value, &changed.value)).await;
+    Box::pin(reminders::announce_prices(&call, &season.value, &changed.value)).await?;
     let view = SeasonView::of(&call.app, &changed.value).await?;
     Ok(reply::json_at(StatusCode::OK, changed.at, &view))
 }

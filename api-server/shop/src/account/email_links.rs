@@ -5,6 +5,7 @@
 
 use api_app::app::App;
 use api_app::auth::emails;
+use api_app::notify::lookups;
 use api_base::i18n::t;
 use api_base::query::{Query, encode};
 use axum::http::StatusCode;
@@ -93,7 +94,7 @@ pub(crate) async fn forgotten_form(_: App, visitor: Visitor) -> Response {
 
 pub(crate) async fn request_reset(app: App, form_data: SubmittedForm) -> Response {
     let (next, title) = (safe_next_path(form_data.get("next")), t!("Forgotten password"));
-    match emails::send_reset(&app, form_data.get("email"), next).await {
+    match lookups::request_reset(&app, form_data.get("email"), next).await {
         Ok(()) => {
             let text = t!("If there is an account with this address, a link is on its way there.");
             success(title, text, next)

@@ -20,7 +20,7 @@ use crate::session::redirects::safe_next_path;
 
 const PROBLEM_BYTES_MAX: usize = 256 << 10;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Reader {
     /// The language of pages, emails and documents. The API's responses don't depend on it.
     language: Option<Language>,

@@ -1,12 +1,9 @@
 //! Account emails: address verification and password reset.
 
-use std::sync::atomic::Ordering;
-use std::time::Duration;
-
 use serde_json::json;
 
 use crate::crash_points::CrashPoint;
-use crate::harness::{Reply, Server, pass};
+use crate::harness::{Reply, Server};
 
 async fn register(server: &Server) -> Reply {
     http!(server, anyone POST "/auth/register" {"email": "ann@example.org", "password": "correct horse"} => 201)
@@ -21,26 +18,9 @@ pub(crate) fn token(emails: &[String], path: &str) -> String {
 }
 
 #[tokio::test]
-async fn reset_that_is_accepted_during_an_outage_is_sent_after_it() {
-    let server = Server::new().without_search();
-    register(&server).await;
-    server.app.until_emails_are_queued().await;
-    server.cluster.faults.down.store(true, Ordering::SeqCst);
-    http!(server, anyone POST "/auth/password-reset" {"email": "ann@example.org"} => 202);
-    tokio::time::pause();
-    tokio::time::sleep(Duration::from_secs(30)).await;
-    tokio::time::resume();
-    server.cluster.faults.down.store(false, Ordering::SeqCst);
-    pass(Duration::from_secs(30)).await;
-    server.app.until_emails_are_queued().await;
-    check!(server.emails().concat() => has "Subject: Reset your password");
-}
-
-#[tokio::test]
 async fn email_of_a_request_with_a_key_is_written_after_the_request_has_finished() {
     let server = Server::new().without_search();
     register(&server).await;
-    server.app.until_emails_are_queued().await;
 
     // The task that stores the link stops before it sends that command.
     let gate = CrashPoint::new(0);
@@ -49,32 +29,9 @@ async fn email_of_a_request_with_a_key_is_written_after_the_request_has_finished
     gate.stopped().await;
     gate.open();
 
-    server.app.until_emails_are_queued().await;
+    server.app.email_queue.until_finished().await;
     let token = token(&server.emails(), "reset-password");
     http!(server, anyone POST "/auth/password-reset/confirm" {"token": token, "password": "battery staple"} => 204);
-}
-
-#[tokio::test]
-async fn email_that_is_being_retried_leaves_room_for_a_new_one() {
-    let server = Server::new().without_search();
-    let permits = &server.app.email_permits;
-    permits.forget_permits(permits.available_permits() - 1);
-    server.cluster.faults.down.store(true, Ordering::SeqCst);
-    http!(server, anyone POST "/auth/password-reset" {"email": "ann@example.org"} => 202);
-    tokio::time::pause();
-    tokio::time::sleep(Duration::from_secs(30)).await;
-    tokio::time::resume();
-    http!(server, anyone POST "/auth/password-reset" {"email": "bea@example.org"} => 202);
-}
-
-#[tokio::test]
-async fn email_without_room_is_counted_as_dropped() {
-    let server = Server::new().without_search();
-    let permits = &server.app.email_permits;
-    permits.forget_permits(permits.available_permits());
-    register(&server).await;
-    let metrics = server.metrics().await;
-    assert!(metrics.contains("rowlock_emails_total{outcome=\"dropped\"} 1\n"), "{metrics}");
 }
 
 #[tokio::test]

@@ -4,6 +4,7 @@ mod mailings;
 mod messages;
 mod notify;
 mod one_email;
+mod promised;
 mod queue;
 mod slow_server;
 mod smtp;

@@ -86,7 +86,6 @@ async fn friend_hears_once_of_a_refund_of_all_remaining_dates() {
 
         http!(server, "organiser" POST "/bookings/{booking}/refund" with refund => 200);
 
-        server.app.until_emails_are_queued().await;
         let refunded = email(server, BEN, "Your tickets are no longer valid").await;
         assert_eq!(refunded.text(TEXT).matches(", seat ").count(), 2);
         assert_eq!(refunded.all("text/calendar").len(), 2);
@@ -105,7 +104,6 @@ async fn friend_gets_the_new_seats_of_all_remaining_dates_in_one_email() {
     http!(server, "organiser" POST "/bookings/{booking}/exchange"
         {"dates": "remaining", "give": [seats[0]], "seatIds": [seats[2]]} => 200);
 
-    server.app.until_emails_are_queued().await;
     for (friend, dates) in [(BEN, 2), (CY, 1)] {
         let reseated = email(server, friend, "Your seats have changed").await;
         assert_eq!(reseated.all(PDF).len(), dates, "{friend}");
@@ -133,7 +131,6 @@ async fn friend_hears_of_a_refunded_date_although_the_refund_of_the_others_fails
     commands_left.store(u64::MAX, Ordering::SeqCst);
     assert!(reply.status.is_server_error(), "{}", reply.json);
 
-    server.app.until_emails_are_queued().await;
     assert_eq!(emails(server, BEN, "A ticket is no longer valid").await.len(), 1);
     assert!(emails(server, CY, "A ticket is no longer valid").await.is_empty());
 }
@@ -228,7 +225,6 @@ async fn email_about_charged_back_dates_says_why_and_promises_no_season_card() {
     let alice = Subscriber::new(&season, &[0]).await;
     let booking = alice.booking(0);
     http!(server, "alice" PUT "/bookings/{booking}/buyer" {"email": CY} => 200);
-    server.app.until_emails_are_queued().await;
     http!(server, "organiser" POST "/bookings/{booking}/chargebacks"
         {"reference": "case", "amount": 100, "reason": "fraud", "voidTickets": true} => 200);
 
@@ -236,7 +232,6 @@ async fn email_about_charged_back_dates_says_why_and_promises_no_season_card() {
     http!(server, "alice" POST "/bookings/{booking}/new-codes" => 200);
 
     // The requests send both emails. Reading the feed would add that of the sale.
-    server.app.until_emails_are_queued().await;
     let sent = emails_to(server, ANN);
     assert_eq!(sent.len(), 2, "one for the correction, and one for the new codes");
     for email in sent {

@@ -30,7 +30,7 @@ const LINK: &str = "https://shop.example/reset-password?token=secret";
 
 /// A mail server that accepts nothing. Without a fault, it never answers.
 #[derive(Debug)]
-struct Refusing(Option<Fault>);
+pub(super) struct Refusing(pub(super) Option<Fault>);
 
 impl Mailer for Refusing {
     fn send(&self, _: Email) -> BoxFuture<'_, Result<(), Failure>> {
@@ -82,7 +82,7 @@ async fn deferred_emails_all_arrive_after_their_server_is_deleted_with_its_disk(
     http!(first, anyone POST "/auth/password-reset" {"email": BEN} => 202);
     http!(first, "organiser" POST ("/events/{}/messages", order.event) {"subject": "North entrance", "text": "A"} => 200);
     http!(first, "organiser" POST ("{}/resend", order.path()) => 202);
-    first.app.until_emails_are_queued().await;
+    first.app.email_queue.until_finished().await;
     drop((first, disk));
     for bytes in cluster.records().await.into_values() {
         check!(String::from_utf8_lossy(&bytes).into_owned() => lacks "https://shop.example");
@@ -125,7 +125,8 @@ async fn folder_of_an_earlier_release_is_encrypted_at_once_and_moved_after_the_u
 
 #[tokio::test]
 async fn email_waits_at_its_server_while_the_cluster_does_not_take_it() {
-    let server = deferring(&Cluster::new(), None).await;
+    let disk = tempfile::tempdir().unwrap();
+    let server = deferring(&Cluster::new(), Some(disk.path())).await;
     server.cluster.faults.down.store(true, Ordering::SeqCst);
     submit(&server, ANN).await;
     server.cluster.faults.down.store(false, Ordering::SeqCst);
@@ -166,9 +167,9 @@ async fn restore_sends_queued_emails_unless_the_backup_is_old() {
 #[tokio::test]
 async fn deleted_account_loses_its_queued_emails() {
     for version in [ClusterVersion::V2, ClusterVersion::V3] {
-        let server = deferring(&Cluster::at_version(version), None).await;
+        let disk = tempfile::tempdir().unwrap();
+        let server = deferring(&Cluster::at_version(version), Some(disk.path())).await;
         let made = http!(server, anyone POST "/auth/register" {"email": BEN, "password": "correct horse"} => 201);
-        server.app.until_emails_are_queued().await;
         submit(&server, ANN).await;
         http!(server, token_in(made) DELETE "/users/me" {"password": "correct horse"} => 204);
         server.cluster.finalize().await;
@@ -360,7 +361,8 @@ async fn messages_are_refused_before_they_fill_the_queue() {
 #[tokio::test]
 async fn deleted_guest_loses_the_queued_emails_of_their_order_and_no_others() {
     for version in [ClusterVersion::V2, ClusterVersion::V3] {
-        let server = deferring(&Cluster::at_version(version), None).await;
+        let disk = tempfile::tempdir().unwrap();
+        let server = deferring(&Cluster::at_version(version), Some(disk.path())).await;
         let order = Order::new(&server).await;
         check!(order.send(0, BEN).await => success);
         server.send_emails().await;
@@ -368,7 +370,6 @@ async fn deleted_guest_loses_the_queued_emails_of_their_order_and_no_others() {
         submit(&server, ANN).await;
         check!(order.take_back(0).await => success);
         http!(server, "organiser" DELETE ("{}/buyer", order.path()) => success);
-        server.app.until_emails_are_queued().await;
         server.cluster.finalize().await;
         notify::send_queued(&server.app, Duration::ZERO).await;
         check!(successor(&server.cluster).await.emails().concat()

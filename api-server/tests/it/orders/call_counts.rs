@@ -1,7 +1,11 @@
 //! A purchase of one date needs no more queries and commands than in release 0.2.0, which knew no purchases.
 //!
-//! The counts are those of one request without an `Idempotency-Key`, on a server whose caches have the event. The work
-//! that follows in the background, such as writing emails, is left out.
+//! The counts are those of one request without an `Idempotency-Key`, on a server whose caches have the event. The calls
+//! that write emails are left out.
+
+use std::sync::Arc;
+
+use api_base::email::NullMailer;
 
 use self::Operation::*;
 use crate::harness::{Reply, Server, cash};
@@ -141,11 +145,14 @@ async fn calls_of(operation: Operation) -> Vec<String> {
     let (first, event, seats) = Server::with_seats().await;
     first.stop_indexer();
 
-    // This server has never seen the event as a draft, so its caches are right without the feed. Without permits, it
-    // writes no emails in the background.
-    let server = &first.sibling();
+    // This server has never seen the event as a draft, so its caches are right without the feed. Without a mail
+    // server it writes no emails. A transfer needs one, but leaves its email to the feed.
+    let server = &Server::of_cluster(&first.cluster, |options| {
+        if operation != Transfer {
+            options.mailer = Arc::new(NullMailer);
+        }
+    });
     server.stop_indexer();
-    server.app.email_permits.forget_permits(usize::MAX);
 
     // Another guest's purchase fills the caches.
     let other = holds(server, &event, &[&seats[3]], "other@example.org", "").await;

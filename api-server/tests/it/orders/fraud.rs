@@ -1,6 +1,6 @@
 //! Bot and fraud protection: which orders are refused, reviewed or let through.
 
-use api_app::money::payment::pay::{Payment, pay_in_current_task};
+use api_app::money::payment::pay::{Payment, charge};
 use api_app::request::Request;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -100,7 +100,7 @@ async fn risky_sale_that_is_not_scored_yet_gets_its_email_only_after_approval() 
         fingerprint: [0; 32],
     };
     // Unlike the route, this stops before it asks for the provider's score.
-    Box::pin(pay_in_current_task(&server.app, payment)).await.unwrap();
+    Box::pin(charge(&server.app, payment)).await.unwrap();
     server.send_emails().await;
     assert_eq!(server.emails().len(), 0);
     http!(server, "organiser" GET "/events/{event}/risk/orders?waiting=true" => .orders len 1);

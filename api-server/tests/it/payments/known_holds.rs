@@ -1,6 +1,6 @@
 //! A payment begins with the hold that its request has read, which may have changed since.
 
-use api_app::money::payment::pay::{Paid, Payment, pay_in_current_task};
+use api_app::money::payment::pay::{Paid, Payment, charge};
 use api_app::request::Request;
 use rowlock_proto::{ErrorCode, UserId};
 
@@ -25,7 +25,7 @@ async fn hold_and_its_payment() -> (Server, Reply, Payment) {
 }
 
 async fn pay(server: &Server, payment: Payment) -> Result<Paid, ErrorCode> {
-    Box::pin(pay_in_current_task(&server.app, payment)).await.map_err(|problem| problem.code())
+    Box::pin(charge(&server.app, payment)).await.map_err(|problem| problem.code())
 }
 
 #[tokio::test]

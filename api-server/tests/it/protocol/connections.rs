@@ -38,7 +38,7 @@ impl Served {
             }
         };
         let who = |ConnectInfo(peer): ConnectInfo<SocketAddr>| async move { peer.ip().to_string() };
-        let router = Router::new().route("/", get(who)).route("/slow", get(slow));
+        let router = Router::new().route("/", get(who)).route("/slow", axum::routing::any(slow));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let stop = CancellationToken::new();
@@ -65,6 +65,15 @@ async fn rest(stream: &mut TcpStream) -> String {
 
 async fn asked(served: &Served, request: &str) -> String {
     rest(&mut served.send(request).await).await
+}
+
+#[tokio::test]
+async fn changing_request_is_served_although_its_hang_up_arrives_with_it() {
+    let mut served = Served::start(Limits::default()).await;
+
+    drop(served.send("POST /slow HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n").await);
+
+    tokio::time::timeout(TIMEOUT, served.began.recv()).await.expect("the handler runs");
 }
 
 #[tokio::test]

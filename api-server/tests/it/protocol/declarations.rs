@@ -25,10 +25,12 @@ fn in_api(route: &str) -> &'static Declaration {
 fn declarations_fit_their_methods_and_the_openapi_document() {
     for route in declarations() {
         let Declaration { method, path, rules, .. } = route;
-        // An issuer can only redirect, so its callback signs in with a GET.
+        // Issuers and payment providers can only redirect, so their callbacks sign in and pay with a GET.
+        let is_callback =
+            ["/sign-in/oidc/callback", api_shop::RETURN_PATH].contains(&path.as_str());
         assert_eq!(
             rules.idempotency == Idempotency::Safe,
-            method == Method::GET && path != "/sign-in/oidc/callback",
+            method == Method::GET && !is_callback,
             "{method} {path}"
         );
         if !path.starts_with(BASE) {

@@ -7,6 +7,7 @@ mod connections;
 mod conventions;
 pub(crate) mod declarations;
 mod fields;
+mod hang_ups;
 mod idempotency;
 mod late_repeats;
 mod middleware;

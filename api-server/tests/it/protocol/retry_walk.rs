@@ -175,6 +175,9 @@ impl<'a> Run<'a> {
         }
         cluster.faults.lose_outcomes.store(timing == Timing::Unfinished, Ordering::SeqCst);
         let first = self.succeed(&request, "k").await?;
+        // The lookup of an address goes on after its response.
+        server.app.email_queue.until_finished().await;
+        other.app.email_queue.until_finished().await;
         let done = cluster.records().await;
         self.run_lines("undo").await?;
         let (undone, ledger) = (cluster.records().await, std::fs::read(server.ledger()).unwrap());

@@ -12,6 +12,7 @@ use image::ImageFormat;
 use rowlock_client::subject::user_id;
 use serde_json::json;
 use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
 
 use super::declarations::declared;
 use crate::harness::{Reply, Server};
@@ -24,6 +25,7 @@ use crate::world::World;
 struct Reading {
     count: AtomicUsize,
     begun: Notify,
+    hung_up: CancellationToken,
 }
 
 /// Announces a body of `mib` MiB, and never sends it.
@@ -32,7 +34,8 @@ async fn stall(server: &Server, path: &str, mib: usize, reading: &Arc<Reading>) 
     let body = stream::once(async move {
         reading.count.fetch_add(1, Ordering::Relaxed);
         reading.begun.notify_one();
-        future::pending::<std::io::Result<Vec<u8>>>().await
+        reading.hung_up.cancelled().await;
+        Err::<Vec<u8>, _>(std::io::Error::from(std::io::ErrorKind::UnexpectedEof))
     });
     let request = Request::post(format!("/api/v1{path}"))
         .header("authorization", format!("Bearer {}", server.token_of("organiser")))
@@ -64,6 +67,7 @@ async fn check_share(path: &str, mib: usize, expected: usize) {
         () = other => {}
     }
     // Abandoned uploads give their share back.
+    reading.hung_up.cancel();
     poster(&quay).await;
 }
 

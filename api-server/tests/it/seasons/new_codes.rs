@@ -21,7 +21,6 @@ async fn new_codes_through_a_used_date_bring_one_email_with_the_other_dates() {
 
         http!(server, "alice" POST ("/bookings/{}/new-codes", alice.booking(0)) => 200);
 
-        server.app.until_emails_are_queued().await;
         let emails = emails_to(server, "alice@example.com");
         assert_eq!(emails.len(), 1, "{version:?}");
         let text = Part::parse(&emails[0]).text("text/plain");

@@ -155,13 +155,11 @@ async fn change_during_a_pending_correction_tells_the_old_address_only_of_the_co
         let server = &Server::new();
         let dates = subscription(server).await;
         interrupt_correction(server, &dates).await;
-        server.app.until_emails_are_queued().await;
         let (earlier, revision) = (emails_to(server, FIRST), server.cluster.revision().await);
 
         change_last_date(server, &dates[2], change).await;
 
         assert_eq!(addresses(server, &dates).await, [SECOND; 3], "{change}");
-        server.app.until_emails_are_queued().await;
         server.send_emails_after(revision).await;
 
         let new = emails_to(server, FIRST).into_iter().filter(|email| !earlier.contains(email));

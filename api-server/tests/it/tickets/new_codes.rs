@@ -34,7 +34,6 @@ async fn charge_back(order: &Order<'_>) {
 
 /// Returns the text of the one email about new codes that an address has got.
 async fn only_email(server: &Server, to: &str) -> String {
-    server.app.until_emails_are_queued().await;
     settle(server).await;
 
     let all = emails_to(server, to).into_iter().map(|email| Part::parse(&email));

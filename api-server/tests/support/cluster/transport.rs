@@ -65,6 +65,8 @@ pub(crate) struct Faults {
     /// While set, the answer to a command that attaches an intent is lost, and the cluster is unavailable from then
     /// on.
     pub(crate) lose_attach: AtomicBool,
+    /// Each command passes here before it is sent.
+    pub(crate) before_command: Mutex<Option<Arc<CrashPoint>>>,
     /// The next command that sets an online end of sale stops here before it is sent.
     pub(crate) before_sale_end: Mutex<Option<Arc<CrashPoint>>>,
     /// The next request with a key stops here once it has read what earlier attempts did.
@@ -101,6 +103,7 @@ impl Default for Faults {
             commands_left: AtomicU64::new(u64::MAX),
             organisations_down: AtomicBool::new(false),
             late: Mutex::new(None),
+            before_command: Mutex::new(None),
             before_sale_end: Mutex::new(None),
             after_begin: Mutex::new(None),
             before_step: Mutex::new(None),
@@ -322,6 +325,12 @@ impl FaultyTransport {
                 at.age_ms = Some(BEHIND_MS);
             }
             return Ok(answer);
+        }
+        if matches!(body, Body::Command(_)) {
+            let gate = self.cluster.faults.before_command.lock().unwrap().clone();
+            if let Some(gate) = gate {
+                gate.pass().await;
+            }
         }
         if let Body::Command(command) = body
             && matches!(command.kind, Some(Command::RequestStep(_) | Command::FinishRequest(_)))

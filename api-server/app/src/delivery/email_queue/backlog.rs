@@ -52,7 +52,7 @@ impl Backlog {
 pub(super) fn holder_of(content: &Content) -> Option<EmailBacklog> {
     match *content {
         Content::Email { seller, .. } => seller.map(EmailBacklog::of),
-        Content::Notice { event, .. } => Some(EmailBacklog::of(event)),
+        Content::Notice { event, .. } => (event != 0).then(|| EmailBacklog::of(event)),
     }
 }
 

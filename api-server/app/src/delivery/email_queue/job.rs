@@ -31,7 +31,7 @@ pub(crate) enum Content {
         #[serde(default)]
         copies: u8,
     },
-    /// JSON from which `notify` writes the email when it is sent.
+    /// JSON from which `notify` writes the email when it is sent. `event` is 0 if it concerns none.
     Notice {
         json: String,
         event: u128,
@@ -97,6 +97,17 @@ impl Job {
         let seller = seller.map(|it| it.0);
         let content = Content::Email { email: Box::new(email), seller, copies: 0 };
         Self { recipient, id, priority, content }
+    }
+
+    /// A notice that names its recipient and no event. It replaces no other.
+    pub(crate) fn lookup(recipient: &Recipient, json: String) -> Self {
+        let content = Content::Notice { json, event: 0, copies: 0 };
+        Self {
+            recipient: recipient.key(),
+            id: rand::random(),
+            priority: Priority::Personal,
+            content,
+        }
     }
 
     /// A notice has no address, so its `key` decides its shard.

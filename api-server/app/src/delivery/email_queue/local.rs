@@ -60,6 +60,10 @@ impl Local {
         self.emails.get(&(email.recipient, email.id)).is_some_and(|it| it.token == email.token)
     }
 
+    pub(super) const fn has_folder(&self) -> bool {
+        self.directory.is_some()
+    }
+
     pub(super) fn has_room(&self, email: &QueuedEmail, bytes_max: u64) -> bool {
         self.bytes + size(email) <= bytes_max
     }

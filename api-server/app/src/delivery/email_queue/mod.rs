@@ -27,7 +27,8 @@
 //!   often (`retries::Role`).
 //! - The reply that accepts an email is lost, or its removal fails: the repeat has the same Message-ID.
 //! - The cluster does not take an email, before version 3, on a low disk or in an outage: this server keeps it in its
-//!   folder, retries it, and hands it over as soon as it can. It is deleted here only after that.
+//!   folder, retries it, and hands it over as soon as it can. It is deleted here only after that. Without a folder, or if
+//!   the file can't be written, `submit` fails.
 //! - The token key is rotated: an email under an older key is encrypted again at its next attempt. A server that lacks
 //!   the key leaves the email to the others.
 //! - An old backup is restored: emails that were due more than five days ago are dropped, not sent.
@@ -81,6 +82,8 @@ use crate::tokens::Tokens;
 const RETRIES_MAX: usize = 3;
 /// Limit of concurrent first attempts of the personal emails that requests cause.
 const PERSONAL_MAX: usize = 10;
+/// Limit of concurrent first attempts that no request waits for. Further entries are left to the retries.
+const UNAWAITED_MAX: usize = 64;
 /// A request waits this long for the first attempt, which paces whoever sends many emails.
 const SUBMIT_TIME_MAX: Duration = Duration::from_secs(2);
 
@@ -95,13 +98,14 @@ pub struct EmailQueue {
     bulk_retries: Semaphore,
     messages: Arc<Semaphore>,
     personal: Arc<Semaphore>,
+    unawaited: Arc<Semaphore>,
     added: Notify,
     /// Has a receiver for each piece of work that a stopping server waits for.
     open_work: watch::Sender<()>,
 }
 
-fn full_problem() -> Problem {
-    Problem::new(ErrorCode::Unavailable, "the email queue is full; try again later")
+fn not_stored_problem() -> Problem {
+    Problem::new(ErrorCode::Unavailable, "the email queue is full or unavailable; try again later")
 }
 
 impl EmailQueue {
@@ -122,6 +126,7 @@ impl EmailQueue {
             bulk_retries: Semaphore::new(RETRIES_MAX),
             messages: Arc::new(Semaphore::new(connections)),
             personal: Arc::new(Semaphore::new(PERSONAL_MAX)),
+            unawaited: Arc::new(Semaphore::new(UNAWAITED_MAX)),
             added: Notify::new(),
             open_work: watch::Sender::new(()),
         }
@@ -171,7 +176,7 @@ impl EmailQueue {
         Box::pin(self.store.erase(inventory, recipient.key())).await
     }
 
-    /// Sends an email, or else queues it. Fails only if the queue is full.
+    /// Sends an email, or else queues it. Fails if it can't be stored.
     pub async fn submit(
         self: &Arc<Self>,
         inventory: &Client,
@@ -205,7 +210,12 @@ impl EmailQueue {
             return self.submit(inventory, email, Priority::Personal).await;
         }
         let job = Job::email(email, Priority::Delayed, seller);
-        self.add(inventory, job, Outcome::OverBudget).await
+        self.delay(inventory, job).await
+    }
+
+    /// Queues a job until its seller's budget allows it. Fails if it can't be stored.
+    pub(crate) async fn delay(&self, inventory: &Client, job: Job) -> Result<(), Problem> {
+        self.add(inventory, job, Outcome::OverBudget, Fallback::Disk).await
     }
 
     async fn is_within_budget(
@@ -240,10 +250,10 @@ impl EmailQueue {
         let deadline = Instant::now() + SUBMIT_TIME_MAX;
         let permits = if job.priority == Priority::Bulk { &self.messages } else { &self.personal };
         if self.sender.is_failing() {
-            return self.add(inventory, job, Outcome::Continued).await;
+            return self.add(inventory, job, Outcome::Continued, Fallback::Disk).await;
         }
         let Ok(permit) = timeout_at(deadline, Arc::clone(permits).acquire_owned()).await else {
-            return self.add(inventory, job, Outcome::Continued).await;
+            return self.add(inventory, job, Outcome::Continued, Fallback::Disk).await;
         };
 
         let (sender, priority) = (Arc::clone(&self.sender), job.priority);
@@ -259,11 +269,11 @@ impl EmailQueue {
         };
         let mut attempt = tokio::spawn(attempt.boxed()).map(|it| it.unwrap_or(Outcome::Outage));
         if let Ok(outcome) = timeout_at(deadline, &mut attempt).await {
-            return self.add(inventory, job, outcome).await;
+            return self.add(inventory, job, outcome, Fallback::Disk).await;
         }
 
         let entry =
-            self.add_leased(inventory, job, Fallback::Local).await.ok_or_else(full_problem)?;
+            self.add_leased(inventory, job, Fallback::Disk).await.ok_or_else(not_stored_problem)?;
         self.finish_in_background(inventory, entry, attempt.boxed(), None);
         Ok(())
     }
@@ -307,7 +317,8 @@ impl EmailQueue {
             return Ok(());
         }
 
-        let is_queued = unsent.fails_alone && self.add(inventory, job, outcome).await.is_ok();
+        let is_queued =
+            unsent.fails_alone && self.add(inventory, job, outcome, Fallback::Local).await.is_ok();
         if is_queued { Ok(()) } else { Err(unsent.failure) }
     }
 
@@ -326,23 +337,29 @@ impl EmailQueue {
         Box::pin(self.store.add(inventory, job, time::now_ms() + LEASE_MS, fallback)).await
     }
 
-    /// Queues a job that is due at once. Fails only if the queue is full.
+    /// Queues a job that is due at once. Fails if it can't be stored.
     pub(crate) async fn enqueue(&self, inventory: &Client, job: Job) -> Result<(), Problem> {
         if inventory.attempt().is_some_and(Attempt::is_replay) {
             return Ok(());
         }
-        self.add(inventory, job, Outcome::Continued).await
+        self.add(inventory, job, Outcome::Continued, Fallback::Disk).await
     }
 
     /// Queues a job that may wait for days. Without room it is dropped, since everybody else would wait for it.
     pub(crate) async fn add_or_drop(&self, inventory: &Client, job: Job, outcome: Outcome) {
-        if self.add(inventory, job, outcome).await.is_err() {
+        if self.add(inventory, job, outcome, Fallback::Local).await.is_err() {
             self.give_up("the queue is full");
         }
     }
 
-    /// Queues a job for the attempt that follows `outcome`. Fails only if the queue is full.
-    async fn add(&self, inventory: &Client, mut job: Job, outcome: Outcome) -> Result<(), Problem> {
+    /// Queues a job for the attempt that follows `outcome`. Fails if it can't be stored.
+    async fn add(
+        &self,
+        inventory: &Client,
+        mut job: Job,
+        outcome: Outcome,
+        fallback: Fallback,
+    ) -> Result<(), Problem> {
         if let Some(copies) = outcome.copies() {
             job.content.set_copies(copies);
         }
@@ -350,12 +367,12 @@ impl EmailQueue {
         let now_ms = time::now_ms();
         if let Some(due_ms) = outcome.next_ms(now_ms, now_ms) {
             let holder = backlog::holder_of(&job.content);
-            if Box::pin(self.store.add(inventory, job, due_ms, Fallback::Local)).await.is_none() {
+            if Box::pin(self.store.add(inventory, job, due_ms, fallback)).await.is_none() {
                 // After an outage, the feed delivers the email's change again.
                 if outcome != Outcome::Outage {
                     backlog::record(inventory, holder, DROPPED).await;
                 }
-                return Err(full_problem());
+                return Err(not_stored_problem());
             }
             if outcome == Outcome::OverBudget {
                 backlog::record(inventory, holder, DELAYED).await;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api_base::email::Email;
+use api_base::problem::Problem;
 use api_base::time;
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, join, join_all};
@@ -14,11 +15,11 @@ use rowlock_facts::attributes::keys::email_backlog::{DELAYED, DROPPED};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::job::{Content, Priority};
+use super::job::{Content, Job, Priority};
 use super::outcome::{DEFERRED_MS_MAX, Outcome, PAUSE_MS_MIN};
 use super::sender::{AtStop, Progress, Recheck};
-use super::store::Place;
-use super::{EmailQueue, backlog};
+use super::store::{Fallback, Place};
+use super::{EmailQueue, backlog, not_stored_problem};
 
 pub(super) const LEASE_MS: u64 = 60_000;
 const RENEWAL_INTERVAL: Duration = Duration::from_millis(LEASE_MS / 3);
@@ -63,6 +64,32 @@ const fn is_personal(entry: &QueuedEmail) -> bool {
 }
 
 impl EmailQueue {
+    /// Stores a notice, and begins its first attempt without waiting for it. Fails if it can't be stored. `inventory` must
+    /// carry no request's attempt.
+    pub(crate) async fn enqueue_and_begin(
+        self: &Arc<Self>,
+        inventory: &Client,
+        job: Job,
+        write: impl Fn(String) -> BoxFuture<'static, (Prepared, Option<String>)> + Send + Sync + 'static,
+    ) -> Result<(), Problem> {
+        let stored = Box::pin(self.store.add(inventory, job, time::now_ms(), Fallback::Disk)).await;
+        let entry = stored.ok_or_else(not_stored_problem)?;
+
+        // The entry is due, so the retries of any server send it if this one is busy or stops.
+        let permit = Arc::clone(&self.unawaited).try_acquire_owned().ok();
+        let Some(permit) = permit.filter(|_| !self.sender.stop.is_cancelled()) else {
+            return Ok(());
+        };
+
+        let (queue, inventory, work) = (Arc::clone(self), inventory.clone(), self.begin_work());
+        let attempt = async move {
+            queue.retry(&inventory, entry, time::now_ms(), &write).await;
+            drop((permit, work));
+        };
+        tokio::spawn(attempt.boxed());
+        Ok(())
+    }
+
     /// Retries the emails of one place until `stop`.
     pub(crate) async fn run(
         self: &Arc<Self>,

@@ -33,8 +33,10 @@ pub(crate) enum Place {
 /// The treatment of an email that the cluster does not take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fallback {
-    /// This server keeps it.
+    /// This server keeps it, if need be in memory alone.
     Local,
+    /// This server keeps it only if it can write it to its folder, because the caller promises the email to somebody.
+    Disk,
     /// It is not stored, because the caller has a safer place for it, or sends it.
     Refuse,
 }
@@ -137,11 +139,18 @@ impl Store {
             Err(_) if fallback == Fallback::Refuse => false,
             Err(_) => {
                 let mut local = self.local.lock().await;
-                let has_room = local.has_room(entry, BYTES_MAX / 4 * quarters);
-                if has_room {
-                    local.save(entry).await;
+                let needs_file = fallback == Fallback::Disk;
+                if !local.has_room(entry, BYTES_MAX / 4 * quarters)
+                    || (needs_file && !local.has_folder())
+                {
+                    return false;
                 }
-                has_room
+
+                if !local.save(entry).await && needs_file {
+                    local.remove(entry).await;
+                    return false;
+                }
+                true
             }
         }
     }

@@ -15,13 +15,13 @@ use std::time::Duration;
 
 use api_base::money::{self, Decimal};
 use api_base::problem::Problem;
-use api_base::trace;
 use api_domain::owner::StoredOrder;
 use api_payments::provider::{Action, Intent, IntentState, with_timeout};
 use api_payments::saga::{
     ABANDONED, CANCELED, METHOD_UNKNOWN, NOT_AUTHENTICATED, NOT_CHARGEABLE, OVERTAKEN, Outcome,
     PROVIDER_DOWN, ResumeReason, Step, attached_intent_id,
 };
+use futures_util::FutureExt as _;
 use rowlock_client::combined::{CombinedOrder, OrderShare};
 use rowlock_client::transport::requests;
 use rowlock_client::types::{
@@ -79,29 +79,23 @@ pub enum Paid {
     Action { booking: Answered<Booking>, action: Action },
 }
 
-/// Pays for a booking and returns it. The payment runs in its own task, so it continues if the caller disconnects.
+/// Pays for a booking, checks the sale's risk, and returns it.
 ///
 /// The router does not see its commands. Its errors say themselves whether the customer may have been charged.
 pub async fn pay(app: &App, payment: Payment) -> Result<Paid, Problem> {
-    let trace = trace::current();
-    let work = |app: App| async move {
-        let started = Instant::now();
-        let paid = match pay_in_current_task(&app, payment).await {
-            Ok(Paid::Done(paid)) => Ok(Paid::Done(risk_checks::after_payment(&app, paid).await)),
-            paid => paid,
-        };
-        app.metrics.record_payment_duration(started.elapsed());
-        paid
-    };
+    let app = &app.for_attempt(None);
+    let started = Instant::now();
 
-    let task = app.spawn(|app| trace::within(trace, work(app)));
-    task.await.unwrap_or_else(|error| {
-        tracing::error!(%error, "a payment's task failed");
-        Err(Problem::internal())
-    })
+    let paid = match charge(app, payment).boxed().await {
+        Ok(Paid::Done(paid)) => Ok(Paid::Done(risk_checks::after_payment(app, paid).boxed().await)),
+        paid => paid,
+    };
+    app.metrics.record_payment_duration(started.elapsed());
+    paid
 }
 
-pub async fn pay_in_current_task(app: &App, mut payment: Payment) -> Result<Paid, Problem> {
+/// Like [`pay`], without the check of the risk.
+pub async fn charge(app: &App, mut payment: Payment) -> Result<Paid, Problem> {
     let id = payment.booking;
     let user = payment.user;
     let known =

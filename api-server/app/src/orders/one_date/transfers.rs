@@ -254,7 +254,8 @@ pub async fn take_back(call: &Call, named: &NamedTicket) -> Result<(), Problem> 
     friends::take_back(call, ticket, &friend).await?;
     if let Some(address) = friend.address {
         let by_staff = named.holding.order.owner.is_organiser();
-        emails::send_taken_back(&call.app, address, &event, by_staff);
+        let sent = emails::send_taken_back(&call.app, address, &event, by_staff).await;
+        sent.map_err(Problem::after_side_effect)?;
     }
     Ok(())
 }

@@ -339,10 +339,10 @@ pub async fn change(
         new.exceptions.write(call, &season, lead.user).await?;
     }
 
-    // Subscribers see their own changes as they make them.
-    if is_staff && differ(&old, &new) {
+    // Subscribers see their own changes as they make them. An earlier attempt may have made the change, and failed here.
+    if is_staff && (differ(&old, &new) || app.is_resumed()) {
         let news = News::Changed { nonce: hash64(&call.request.key().to_bytes()) };
-        renewals::tell_of_change(app, lead, news).await;
+        renewals::tell_of_change(app, lead, news).await?;
     }
     Ok(changed)
 }
@@ -401,7 +401,7 @@ async fn extend_one(
     Box::pin(holds::complete_with(app, season, lead, Some(&terms))).await?;
 
     if until_ms > lead.expires_ms {
-        renewals::tell_of_change(app, lead, News::Changed { nonce: until_ms }).await;
+        renewals::tell_of_change(app, lead, News::Changed { nonce: until_ms }).await?;
     }
     Ok(())
 }

@@ -170,8 +170,8 @@ async fn queue_once(app: &App, lead: &StoredOrder, news: News, due_ms: u64) -> R
     Ok(app.set_attributes(RenewalRecord::of(lead.user), patch, CLUSTER, request_key()).await?)
 }
 
-/// Tells subscribers of new prices, after a change of the season. The change stands even if the queue is full.
-pub async fn announce_prices(call: &Call, old: &Season, new: &Season) {
+/// Tells subscribers of new prices, after a change of the season.
+pub async fn announce_prices(call: &Call, old: &Season, new: &Season) -> Result<(), Problem> {
     let categories = changed_categories(&old.prices, &new.prices);
     let concessions: [u64; 8] = std::array::from_fn(|at| {
         let Some(after) = new.concessions.get(at) else { return 0 };
@@ -179,14 +179,12 @@ pub async fn announce_prices(call: &Call, old: &Season, new: &Season) {
         before.map_or(0, |before| changed_categories(&before.prices, &after.prices))
     });
     if (categories == 0 && concessions == [0; 8]) || new.renewal_deadline_ms().is_none() {
-        return;
+        return Ok(());
     }
 
     let nonce = hash64(&call.request.key().to_bytes());
     let news = News::Repriced { nonce, categories, concessions };
-    if renewals::queue_for_all(&call.app, new, news).await.is_err() {
-        call.app.email_queue.give_up("the queue is full");
-    }
+    renewals::queue_for_all(&call.app, new, news).await.map_err(Problem::after_side_effect)
 }
 
 fn changed_categories(old: &[u64], new: &[u64]) -> u64 {

@@ -191,7 +191,11 @@ async fn notify_if_disabled(app: &App, target: &Target) -> Result<(), Error> {
     };
     let known = organisation.webhooks.iter().find(|(webhook, _)| *webhook == target.webhook);
     if target.endpoint.enabled && known.is_some_and(|(_, it)| !it.endpoint.enabled) {
-        emails::send_webhook_disabled(app, &organisation, &target.endpoint.url);
+        let notice = emails::send_webhook_disabled(app, &organisation, &target.endpoint.url);
+        // A disabled endpoint is not called again, so nothing would repeat this.
+        if let Err(problem) = Box::pin(notice).await {
+            app.email_queue.give_up(problem.code().as_str());
+        }
     }
     Ok(())
 }

@@ -1,0 +1,204 @@
+//! A request that promises an email answers only when that email is sent or stored, or else fails.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use api_app::notify;
+use api_base::email::Fault;
+use rowlock_client::email_queue::QueuedEmail;
+use rowlock_client::types::ShardId;
+use rowlock_proto::version::ClusterVersion;
+use serde_json::{Value, json};
+
+use super::queue::Refusing;
+use crate::cluster::Cluster;
+use crate::harness::Server;
+use crate::support::seasons::{Season, Subscriber};
+use crate::support::transfers::{ANN, BEN, Order};
+
+const RESET: &str = "/auth/password-reset";
+
+fn without_mail_server(cluster: &Cluster) -> Server {
+    let mailer = Arc::new(Refusing(Some(Fault::Unavailable)));
+    Server::of_cluster(cluster, |options| options.mailer = mailer)
+}
+
+/// Returns the emails that a new server sends from the cluster's queue.
+async fn sent_by_successor(cluster: &Cluster) -> String {
+    let next = Server::of_cluster(cluster, |_| {});
+    Box::pin(notify::send_queued(&next.app, Duration::from_secs(3_600))).await;
+    next.emails().concat()
+}
+
+/// Adds ever smaller entries, until not even one byte fits.
+async fn fill_queue(cluster: &Cluster) {
+    let mut filler = QueuedEmail::default();
+    for bytes in (0..20).rev().map(|power| 1 << power) {
+        filler.content = vec![0; bytes];
+        while cluster.queue_email(&filler, u64::MAX).await.is_ok() {
+            filler.id += 1;
+        }
+    }
+}
+
+/// Checks that a request fails while its email can be neither sent nor stored, and that its repeat sends the email.
+async fn check_fails_and_repeat_sends(
+    server: &Server,
+    (method, path): (&str, &str),
+    (token, body): (&str, Option<Value>),
+    expected: &str,
+) {
+    let (failing, repeating) = (without_mail_server(&server.cluster), server.sibling());
+    fill_queue(&server.cluster).await;
+
+    let failed = failing.call_with(method.parse().unwrap(), path, token, "k", body.clone()).await;
+    check!(failed => 503);
+
+    let repeated = repeating.call_with(method.parse().unwrap(), path, token, "k", body).await;
+    check!(repeated => success);
+    check!(repeating.emails().concat() => has expected);
+}
+
+#[tokio::test]
+async fn reset_and_links_are_refused_while_the_cluster_is_down() {
+    let server = Server::new();
+    server.add_user("ann").await;
+    server.cluster.faults.down.store(true, Ordering::SeqCst);
+
+    for path in [RESET, "/auth/booking-links"] {
+        for email in ["ann@example.com", "nobody@example.com"] {
+            http!(server, anyone POST path {"email": email} => 503 "unavailable");
+        }
+    }
+}
+
+#[tokio::test]
+async fn accepted_reset_is_sent_in_its_language_although_its_server_stops() {
+    let server = Server::new();
+    http!(server, anyone POST "/auth/register" {"email": ANN, "password": "correct horse"} => 201);
+    let stop = tokio_util::sync::CancellationToken::new();
+    stop.cancel();
+    notify::start(&server.app, &[], &stop).join_all().await;
+
+    http!(server, anyone POST RESET ["accept-language": "de"] {"email": ANN} => 202);
+
+    check!(sent_by_successor(&server.cluster).await => has "/reset-password?token=", lacks "Reset your password");
+    assert!(
+        server.cluster.email_queue(ShardId(0), u64::MAX, 1).await.unwrap().value.due.is_empty()
+    );
+}
+
+#[tokio::test]
+async fn reset_makes_the_same_calls_and_fails_alike_for_known_and_unknown_addresses() {
+    let server = Server::new();
+    http!(server, anyone POST "/auth/register" {"email": ANN, "password": "correct horse"} => 201);
+    server.stop_indexer();
+
+    for email in [ANN, BEN] {
+        server.cluster.faults.record_calls();
+        http!(server, anyone POST RESET {"email": email} => 202);
+        let calls = server.cluster.faults.recorded_calls();
+        assert!(calls.iter().all(|call| !call.contains("User")), "{calls:?}");
+        server.app.email_queue.until_finished().await;
+    }
+
+    fill_queue(&server.cluster).await;
+    for email in [ANN, BEN] {
+        http!(server, anyone POST RESET {"email": email} => 503 "unavailable");
+    }
+}
+
+#[tokio::test]
+async fn reset_before_version_5_takes_the_same_time_for_any_address_and_stores_a_plain_email() {
+    let server = without_mail_server(&Cluster::at_version(ClusterVersion::V4));
+    http!(server, anyone POST "/auth/register" {"email": ANN, "password": "correct horse"} => 201);
+
+    tokio::time::pause();
+    for email in [ANN, BEN] {
+        let began = tokio::time::Instant::now();
+        http!(server, anyone POST RESET {"email": email} => 202);
+        assert_eq!(began.elapsed().as_secs(), 3);
+    }
+    tokio::time::resume();
+
+    check!(sent_by_successor(&server.cluster).await => has "Subject: Reset your password", lacks BEN);
+}
+
+#[tokio::test]
+async fn email_that_only_memory_could_keep_is_refused() {
+    let server = without_mail_server(&Cluster::at_version(ClusterVersion::V2));
+    let order = Order::new(&server).await;
+
+    http!(server, "organiser" POST ("{}/resend", order.path()) => 503);
+
+    assert_eq!(server.app.email_queue.unshared(), 0);
+}
+
+#[tokio::test]
+async fn registration_fails_without_its_email() {
+    let body = json!({"email": ANN, "password": "correct horse"});
+    let (request, text) = (("POST", "/auth/register"), "Subject: Confirm your email address");
+    check_fails_and_repeat_sends(&Server::new(), request, ("", Some(body)), text).await;
+}
+
+#[tokio::test]
+async fn change_of_an_account_fails_without_its_alert() {
+    let password = json!({"currentPassword": "correct horse", "password": "battery staple"});
+    for (request, body, text) in [
+        (("POST", "/users/me/password"), password, "The password of your account"),
+        (("PATCH", "/users/me"), json!({"phone": "+46 70 123 45 67"}), "The phone number"),
+        (
+            ("POST", "/users/me/api-keys"),
+            json!({"name": "till", "scopes": ["bookings:read"]}),
+            "An API key was created",
+        ),
+    ] {
+        let server = Server::new();
+        let made = http!(server, anyone POST "/auth/register" {"email": ANN, "password": "correct horse"} => 201);
+        let token = made.text_at("/accessToken");
+        check_fails_and_repeat_sends(&server, request, (token, Some(body)), text).await;
+    }
+}
+
+#[tokio::test]
+async fn change_of_remaining_dates_fails_without_its_emails() {
+    for is_refund in [true, false] {
+        let server = &Server::new();
+        let season = Season::open(server).await;
+        let alice = Subscriber::new(&season, &[0]).await;
+        let seats = server.seats(&season.events[0]).await;
+        let (route, body, text) = if is_refund {
+            ("refund", json!({"dates": "remaining", "reason": "ill"}), "Subject: Your refund")
+        } else {
+            (
+                "exchange",
+                json!({"dates": "remaining", "seatIds": [seats[1]]}),
+                "Subject: Your seats",
+            )
+        };
+
+        let path = format!("/bookings/{}/{route}", alice.booking(0));
+        let token = server.token_of("organiser");
+        check_fails_and_repeat_sends(server, ("POST", &path), (&token, Some(body)), text).await;
+    }
+}
+
+#[tokio::test]
+async fn removal_of_a_member_fails_until_the_owners_are_told_of_their_keys() {
+    let server = &Server::new();
+    server.add_user("organiser").await;
+    let bob = server.add_user("bob").await;
+    let quay = http!(server, "organiser" POST "/organisations" {"name": "Quay"} => 201);
+    http!(server, "organiser" POST "/organisations/{quay}/invitations" {"email": "bob@example.com", "role": "owner"} => 201);
+    let invitation = crate::accounts::emails::token(&server.emails(), "join");
+    http!(server, "bob" POST "/invitations/accept" {"token": invitation} => success);
+    let key = http!(server, "bob" POST "/organisations/{quay}/api-keys"
+        {"name": "bobs-till", "role": "seller", "scopes": ["bookings:read"]} => 201);
+
+    let path = format!("/organisations/{quay}/members/{bob}");
+    let token = server.token_of("organiser");
+    check_fails_and_repeat_sends(server, ("DELETE", &path), (&token, None), "bobs-till").await;
+
+    http!(server, token_in(key) GET "/users/me/bookings" => 200);
+}
