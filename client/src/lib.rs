@@ -76,6 +76,9 @@ pub use {
     rowlock_plan as plan,
 };
 
+#[doc(hidden)]
+pub use rowlock_zones as zones;
+
 #[doc(inline)]
 pub use self::directory::{
     accounts, budgets, email_queue, organisations, people, shifts, webhooks,

@@ -4,6 +4,8 @@
 //! comes first. Single seats rank after longer segments, and seats with a restricted view rank last. Wheelchair places
 //! are omitted, because they are sold only on request.
 
+use std::cmp::Reverse;
+
 use rowlock_proto::seat_map::{Row, Seat, SeatMap, Shape, flag};
 
 /// A gap is an aisle if it is wider than this many quarters of the row's median gap between seats.
@@ -44,6 +46,22 @@ pub fn best_rows(map: &SeatMap, most: usize) -> Vec<BestRow> {
         last_seat: label(piece.last()),
     });
     best.collect()
+}
+
+/// Describes the map's longest row seat by seat, as `Stalls, row A: 1 2 3 | 4 5`. A bar marks an aisle.
+pub fn longest_row(map: &SeatMap) -> Option<String> {
+    let rows = map.sections.iter().flat_map(|it| it.rows.iter().map(move |row| (&it.name, row)));
+    let (section, row) = rows.min_by_key(|(_, row)| Reverse(row.seats.len()))?;
+
+    let is_aisle = aisles(row);
+    let blocks = row.seats.chunk_by(|a, b| !is_aisle(a, b));
+    let labels =
+        |block: &[Seat]| Vec::from_iter(block.iter().map(|it| it.label.as_str())).join(" ");
+    Some(format!(
+        "{section}, row {}: {}",
+        row.label,
+        Vec::from_iter(blocks.map(labels)).join(" | ")
+    ))
 }
 
 /// Returns true if the segment has no wheelchair or companion seats.

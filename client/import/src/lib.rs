@@ -7,6 +7,7 @@
 //! Invariants:
 //! - A plan is either accepted or refused as a whole. A refusal lists every problem ([`PlanErrors`]). Anything that is
 //!   ignored in an accepted plan is reported in [`Plan::notes`].
+//! - Seats follow each other in a row as they do in the hall, whatever their order in the text.
 //! - The same text gives the same map on every machine: positions become integer millimetres once,
 //!   in `to_mm`, and all geometry after that is in integers.
 
@@ -27,16 +28,19 @@ mod best;
 mod cell;
 mod errors;
 mod focus;
+mod geometry;
 mod labels;
 mod mapping;
 mod names;
+mod numbering;
 mod status;
 mod units;
 mod unread;
+mod values;
 mod words;
 mod zones;
 
-pub use best::{BestRow, best_rows};
+pub use best::{BestRow, best_rows, longest_row};
 pub use errors::{PlanErrors, Problem};
 
 use rowlock_proto::seat_map::SeatMap;

@@ -135,6 +135,11 @@ impl Mapping {
         })
     }
 
+    /// Returns the first rule that says what a status means.
+    pub(crate) fn status_rule(&self) -> Option<&str> {
+        self.0.iter().map(|(of, _)| of.as_str()).find(|of| status_of(of).is_some())
+    }
+
     /// Returns true if the mapping gives `meaning` a column, rather than `-`.
     pub(crate) fn names_column(&self, meaning: &str) -> bool {
         self.0.iter().any(|(of, header)| of == meaning && header != NO_COLUMN)
@@ -153,6 +158,14 @@ pub(crate) fn missing(headers: &StringRecord, meaning: &str) -> PlanErrors {
         "no column was found for the {meaning}; call it '{meaning}', or choose one with the column mapping \
          {meaning}=HEADER ({})",
         list_headers(headers)
+    );
+    PlanErrors::one("", what)
+}
+
+/// Returns the error for a rule that the user gave, and that would be dropped because the table lacks something.
+pub(crate) fn without_effect(meaning: &str, needs: &str) -> PlanErrors {
+    let what = format!(
+        "the column mapping of {meaning} has no effect without {needs}; add or map that column, or remove the rule"
     );
     PlanErrors::one("", what)
 }

@@ -1,5 +1,8 @@
 //! The words with which tables say whether a line counts.
 
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+
 use crate::names::{is_among, plain};
 use crate::words::{NO, YES};
 
@@ -14,6 +17,44 @@ const CANCELLED: &str = "cancelled|canceled|refunded|fullyrefunded|returned|void
     declined|failed|abandoned|chargeback|chargedback|notattending|notattendingrefundedcanceled|canceledpaidfee|storniert|\
     storno|storniertbezahltegebühr|erstattet|zurückerstattet|rückerstattet|abgelaufen|ungültig|gelöscht|keineteilnahme|\
     nimmtnichtteil|nichtteilnehmend|annulé|remboursé|cancelado|notrenewed|gekündigt";
+/// Words which say, in whatever cell they stand, that an event does not take place or a ticket is void.
+const CALLED_OFF: &str = "cancelled|canceled|cancellation|postponed|calledoff|abandoned|refunded|voided|abgesagt|absage|\
+    abgesetzt|absetzung|ausgefallen|ausfall|fälltaus|entfällt|verschoben|verlegt|annulliert|storniert|storno|annulé|\
+    annulée|reporté|reportée|cancelado|cancelada|aplazado|aplazada|suspendido|suspendida|adiado|annullato|annullata|\
+    rinviato|rinviata|afgelast|geannuleerd|uitgesteld|odwołany|odwołane|zrušeno|inställd|aflyst|avlyst|peruttu|отменён|\
+    отменен|отмена|中止|延期|取消|취소";
+/// Words in place of the opponent of a team that has no game.
+const BYE: &str =
+    "bye|byeweek|nogame|spielfrei|freilos|exempt|descansa|descanso|riposo|riposa|folga|vrij|pauza";
+/// Further words that set a line apart. Names and titles may have them too, so they count only in unread columns.
+const EXCEPTIONS: &str = "refund|void|unpaid|declined|rejected|blocked|killed|removed|transferred|notforsale|unavailable|\
+    donation|merchandise|addon|parking|fee|shipping|giftcard|gesperrt|spende|gebühr|versand";
+
+/// Every cell of a table may be looked up in these.
+static CALLED_OFF_WORDS: LazyLock<BTreeSet<&str>> =
+    LazyLock::new(|| CALLED_OFF.split('|').collect());
+static EXCEPTION_WORDS: LazyLock<BTreeSet<&str>> =
+    LazyLock::new(|| [CALLED_OFF, EXCEPTIONS].iter().flat_map(|it| it.split('|')).collect());
+
+fn has_word(text: &str, words: &BTreeSet<&str>) -> bool {
+    let parts = text.split(|it: char| !it.is_alphanumeric()).chain([text]);
+    text.contains(char::is_alphabetic) && parts.map(plain).any(|it| words.contains(it.as_str()))
+}
+
+/// True if all of `text` says that there is no event.
+pub(crate) fn is_no_event(text: &str) -> bool {
+    let word = plain(text);
+    CALLED_OFF_WORDS.contains(word.as_str()) || is_among(BYE, &word)
+}
+
+pub(crate) fn mentions_calling_off(text: &str) -> bool {
+    has_word(text, &CALLED_OFF_WORDS)
+}
+
+/// True if `text` has a word that sets its line apart from the others.
+pub(crate) fn has_exception(text: &str) -> bool {
+    has_word(text, &EXCEPTION_WORDS)
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Status {

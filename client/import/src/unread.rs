@@ -3,16 +3,15 @@
 //! No list of headers is complete, so a column is judged by parts of its header and by its values. A wrong guess costs
 //! only a needless warning: nothing here changes what is imported.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use csv::StringRecord;
+use rowlock_proto::seat_map::SeatMap;
 
 use crate::dates;
-use crate::status::{Status, is_no, is_yes};
+use crate::status::{Status, has_exception, is_no, is_yes, mentions_calling_off};
 use crate::table::{Line, column_letters, is_among, plain, shown};
-
-/// Distinct values that are examined in a column. One with more has names or numbers, not states.
-const VALUES_MAX: usize = 100;
+use crate::values::Values;
 
 // A header matches these lists by a whole word, or by containing an entry of at least `STEM_CHARS_MIN` letters.
 const STEM_CHARS_MIN: usize = 5;
@@ -35,10 +34,16 @@ const WHERE: &str =
     "floor|side|etage|ebene|seite|seat2|platz2|secondseat|otherseat|extraseat|weitereplätze";
 const WHOM: &str =
     "holder|subscriber|patron|onbehalf|beneficiary|recipient|abonnent|inhaber|empfänger";
-/// Values that set a line apart in any column.
-const EXCEPTIONS: &str = "cancelled|canceled|refund|refunded|void|voided|unpaid|blocked|killed|removed|postponed|transferred|\
-    notforsale|unavailable|donation|merchandise|addon|parking|fee|shipping|giftcard|storniert|storno|gesperrt|abgesagt|\
-    entfällt|verschoben|spende|gebühr|versand";
+/// Headers of a hall's parts, unless they are those of [`RANKS`], as `Price level` is.
+const PARTS: &str = "level|seatlevel|seatarea|tier|area|zone|block|section|sector|stand|balcony|gallery|box|loge|rang|niveau|étage|nivel|piso|\
+    planta|piano|verdieping|stock|stockwerk|geschoss|bereich|tribüne|table|tisch|room|raum|saal";
+const RANKS: &str = "price|preis|prix|ticket|member|donor|access|time|code";
+/// Usual names of a hall's parts.
+const PART_NAMES: &str = "stalls|orchestra|floor|balcony|gallery|circle|dresscircle|uppercircle|mezzanine|parterre|parkett|\
+    balkon|galerie|empore|loge|rang|1rang|2rang|orchestre|balcon|corbeille|platea|galleria|anfiteatro|patiodebutacas";
+/// Headers of details that only some people have, so that a mostly empty column is no surprise.
+const OPTIONAL: &str = "company|firma|organi|address|adresse|street|straße|zip|plz|postcode|city|country|phone|telefon|mobil|\
+    fax|title|titel|anrede|name|vat|tax|mwst|url|link|image|description|beschreibung";
 /// Headers of times at which a record was made, and of facts about people.
 const HISTORY: &str = "order|bestell|purchas|kaufdatum|booking|booked|buchung|saledate|sold|payment|zahlung|transaction|\
     created|updated|modified|erstellt|geändert|birth|geburt|followup|wiedervorlage|mail|email|newsletter|marketing|optin|consent";
@@ -55,45 +60,75 @@ fn has_word(text: &str, words: &str) -> bool {
     parts.any(|part| is_among(words, &plain(part)))
 }
 
-/// The unused columns of a table, each with its values and their first lines.
+/// The unused columns of a table, each with its values.
 #[derive(Debug)]
-pub(crate) struct Unread(Vec<(usize, BTreeMap<String, u64>)>);
+pub(crate) struct Unread {
+    columns: Vec<(usize, Values)>,
+    /// Columns that are read as names or labels, each with those of its values that call a line off.
+    texts: Vec<(usize, Values)>,
+    /// The [`plain`] names that would make a column one of sections.
+    sections: BTreeSet<String>,
+}
 
 impl Unread {
     pub(crate) fn new(columns: impl Iterator<Item = usize>) -> Self {
-        Self(columns.map(|column| (column, BTreeMap::new())).collect())
+        let columns = columns.map(|column| (column, Values::default())).collect();
+        Self { columns, texts: Vec::new(), sections: BTreeSet::new() }
+    }
+
+    /// Also watches columns that are read as text. People write "cancelled" into any cell.
+    pub(crate) fn with_texts(mut self, columns: impl Iterator<Item = usize>) -> Self {
+        self.texts =
+            BTreeSet::from_iter(columns).into_iter().map(|it| (it, Values::default())).collect();
+        self
+    }
+
+    /// Also looks for the sections of `map`, and for usual names of sections. It is for a table that seems to have none.
+    pub(crate) fn with_sections(mut self, map: &SeatMap) -> Self {
+        let names = map.sections.iter().map(|it| plain(&it.name));
+        // A number or a single letter may be anything.
+        let names = names.filter(|it| it.chars().count() > 1 && it.contains(char::is_alphabetic));
+        self.sections = names.chain(PART_NAMES.split('|').map(str::to_owned)).collect();
+        self
     }
 
     /// Records the values of a line that is imported.
     pub(crate) fn observe(&mut self, line: &Line) {
-        for (column, values) in self.0.iter_mut().filter(|(_, values)| values.len() < VALUES_MAX) {
+        for (column, values) in &mut self.columns {
+            values.add(&line.cell(*column), line.number);
+        }
+        for (column, values) in &mut self.texts {
             let cell = line.cell(*column);
-            let cell = shown(&cell);
-            if !values.contains_key(&*cell) {
-                values.insert(cell.into_owned(), line.number);
+            if mentions_calling_off(&cell) {
+                values.add(&cell, line.number);
             }
         }
     }
 
     /// Returns a clause for each suspicious column. It begins with the column's letter.
     pub(crate) fn warnings(&self, headers: &StringRecord) -> impl Iterator<Item = String> {
-        self.0.iter().filter_map(|(column, values)| {
-            let header = headers.get(*column).unwrap_or_default();
-            let (topic, value, line) = suspect(header, values)?;
-            let (letter, header) = (column_letters(*column), shown(header));
-            Some(format!(
-                "{letter} ({header}) is not read, but may say {topic}: line {line} has '{value}'"
-            ))
-        })
+        let header = |column: usize| headers.get(column).unwrap_or_default();
+        let name = move |column| format!("{} ({})", column_letters(column), shown(header(column)));
+
+        let unread = self.columns.iter().filter_map(move |(column, values)| {
+            let (topic, values) = suspect(header(*column), values, &self.sections)?;
+            Some(format!("{} is not read, but may say {topic}: it has {values}", name(*column)))
+        });
+        let texts = self.texts.iter().filter(|(_, values)| values.distinct().next().is_some());
+        unread.chain(texts.map(move |(column, values)| {
+            let values = values.describe(|_| true);
+            format!("{} may also say that a line does not count: it has {values}", name(*column))
+        }))
     }
 }
 
-/// Returns what a column may say, and the first value that suggests it, with its line.
-fn suspect<'a>(
+/// Returns what a column may say, and a list of its values, beginning with those that suggest it.
+fn suspect(
     header: &str,
-    values: &'a BTreeMap<String, u64>,
-) -> Option<(&'static str, &'a str, u64)> {
-    let filled = || values.keys().filter(|it| !it.is_empty());
+    values: &Values,
+    sections: &BTreeSet<String>,
+) -> Option<(&'static str, String)> {
+    let filled = || values.distinct().filter(|it| !it.is_empty());
     filled().next()?;
     let [negative, positive, count, when, amount, history] =
         [NEGATIVE, POSITIVE, COUNT, WHEN, AMOUNT, HISTORY].map(|words| mentions(header, words));
@@ -101,12 +136,16 @@ fn suspect<'a>(
     let names_events = mentions(header, EVENT) && filled().count() > 1;
     let names_series = mentions(header, SERIES) && filled().count() > 1;
     let [names_places, names_people] = [WHERE, WHOM].map(|words| mentions(header, words));
+    let names_places = names_places || (has_word(header, PARTS) && !mentions(header, RANKS));
+    let says_where = |it: &str| (names_places && !it.is_empty()) || sections.contains(&plain(it));
     // Longer headers of such columns are questions to the buyer.
     let is_flag = !history
         && !count
         && header.split(' ').count() <= 2
         && filled().all(|it| is_yes(it) || is_no(it))
-        && values.keys().any(|it| is_no(it));
+        && values.distinct().any(is_no);
+    // This needs no word of the file's language. Signs such as `-:-` stand for an empty cell.
+    let is_sparse = !history && !mentions(header, OPTIONAL) && values.are_mostly(is_no);
     let says_when = |it: &str| {
         let is_date = !it.bytes().all(|byte| byte.is_ascii_digit()) && dates::is_date(it);
         let is_time = it.contains(':') && dates::parse_time(it).is_ok();
@@ -116,11 +155,13 @@ fn suspect<'a>(
         _ if negative => !is_no(it),
         Some(status) => status != Status::Sold,
         None if positive => !is_yes(it) && !is_among("available|scheduled|onsale|frei", &plain(it)),
-        None => has_word(it, EXCEPTIONS) || (is_flag && is_yes(it)),
+        None => has_exception(it) || (is_flag && is_yes(it)),
     };
     let first = |topic, fits: &dyn Fn(&str) -> bool| {
-        let found = values.iter().filter(|(value, _)| fits(value)).min_by_key(|(_, line)| **line);
-        found.map(|(value, line)| (topic, value.as_str(), *line))
+        values
+            .distinct()
+            .any(fits)
+            .then(|| (topic, values.describe(|it| fits(it) && !it.is_empty())))
     };
     first("for which date or time a line is", &says_when)
         .or_else(|| first("for which event a line is", &|it| names_events && !it.is_empty()))
@@ -132,6 +173,7 @@ fn suspect<'a>(
             })
         })
         .or_else(|| first("for which series a line is", &|it| names_series && !it.is_empty()))
-        .or_else(|| first("where a line's place is", &|it| names_places && !it.is_empty()))
+        .or_else(|| first("where a line's place is", &says_where))
         .or_else(|| first("for whom a line is", &|it| names_people && !it.is_empty()))
+        .or_else(|| first("that some lines are not like the others", &|it| is_sparse && !is_no(it)))
 }

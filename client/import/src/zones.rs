@@ -34,7 +34,7 @@ pub(crate) fn named_in(header: &str) -> Option<NamedZone> {
     for word in header.split([' ', '(', ')', '[', ']', ',']) {
         let capitals = word.to_uppercase();
         let has_offset = ["UTC+", "UTC-", "GMT+", "GMT-"].iter().any(|it| capitals.contains(it));
-        let zone = if word.contains('/') { TimeZone::get(word).ok() } else { None };
+        let zone = if word.contains('/') { rowlock_zones::find(word).ok() } else { None };
         if has_offset || zone.is_some() {
             return Some(NamedZone { name: word.to_owned(), zone });
         }
@@ -47,7 +47,7 @@ pub(crate) fn named_in(header: &str) -> Option<NamedZone> {
         }
         let capitals = word.to_uppercase();
         let known = NAMES.iter().find(|(names, _)| is_among(names, &capitals));
-        let zone = known.and_then(|(_, name)| TimeZone::get(name).ok());
+        let zone = known.and_then(|(_, name)| rowlock_zones::find(name).ok());
         (known.is_some() || is_among(OTHER_NAMES, &capitals))
             .then(|| NamedZone { name: word.to_owned(), zone })
     })

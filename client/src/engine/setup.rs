@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::time::{Duration, SystemTime};
 
-use jiff::tz::TimeZone;
 use rowlock_proto::seat_map::{self, Area, Category, Row, SeatMap, Section, Shape};
 use sha2::{Digest as _, Sha256};
 
@@ -389,13 +388,8 @@ fn check_repeat(is_same: bool, id: impl Display, fields: &str) -> Raw<()> {
 
 async fn put_venue(client: &Client, id: VenueId, new: &NewVenue) -> Raw<()> {
     let NewVenue { name, time_zone, map, city, country, organisation } = new.clone();
-    let zone = TimeZone::get(&time_zone).ok();
-    let time_zone =
-        zone.as_ref().and_then(TimeZone::iana_name).map(str::to_owned).ok_or_else(|| {
-            invalid(format!(
-                "unknown time zone {time_zone:?}; use an IANA name such as Europe/Paris"
-            ))
-        })?;
+    let zone = rowlock_zones::find(&time_zone).map_err(|error| invalid(error.to_string()))?;
+    let time_zone = zone.iana_name().unwrap_or(&time_zone).to_owned();
     let bytes = map.encode().map_err(|error| invalid_map(&error))?;
     let mut areas = BTreeMap::new();
     if let Some(twice) = map.areas.iter().find(|it| areas.insert(&it.name, it.capacity).is_some()) {

@@ -6,6 +6,7 @@ use anyhow::{Context as _, bail};
 use jiff::Timestamp;
 use rowlock_client::types::{self, BookingState, ErrorCode, EventId};
 use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::hall_clock::HallClock;
 use rowlock_proto::ids::{BookingId, BookingReference, TicketId};
 use rowlock_proto::seat_map::SeatMap;
 use serde::Serialize;
@@ -50,6 +51,8 @@ pub struct Booking {
     pub summary: Summary,
     pub event: String,
     pub event_name: String,
+    #[serde(skip)]
+    pub clock: HallClock,
     pub shard: u32,
     pub confirmed: Option<Timestamp>,
     /// The last payment at the provider.
@@ -105,6 +108,7 @@ pub async fn show(context: &Context, name: Name) -> anyhow::Result<Booking> {
     Ok(Booking {
         summary: summary(&booking),
         event: event.id.to_string(),
+        clock: HallClock::of(&event.spec),
         event_name: event.spec.name,
         shard: client.shard_of(booking.id.slot()).0,
         confirmed: (booking.confirmed_ms > 0).then(|| time(booking.confirmed_ms)),
@@ -116,15 +120,19 @@ pub async fn show(context: &Context, name: Name) -> anyhow::Result<Booking> {
     })
 }
 
-/// Returns an event's bookings, oldest first.
+/// Returns an event's bookings, oldest first, and the clock of its venue.
 pub async fn list(
     context: &Context,
     event: EventId,
     only_held: bool,
-) -> anyhow::Result<Vec<Summary>> {
-    let all = context.connect().await?.all_bookings(event).await;
+) -> anyhow::Result<(Vec<Summary>, HallClock)> {
+    let client = context.connect().await?;
+    let all = client.all_bookings(event).await;
     let all = all.with_context(|| format!("read the bookings of {event}"))?;
-    Ok(all.iter().map(summary).filter(|it| !only_held || it.expires.is_some()).collect())
+    let spec = client.event(event).await.context("read the event")?.value.spec;
+
+    let listed = all.iter().map(summary).filter(|it| !only_held || it.expires.is_some());
+    Ok((listed.collect(), HallClock::of(&spec)))
 }
 
 fn time(ms: u64) -> Timestamp {

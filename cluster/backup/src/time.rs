@@ -5,6 +5,7 @@ use std::str::FromStr;
 use jiff::fmt::temporal::DateTimeParser;
 use jiff::tz::Disambiguation;
 use jiff::{Timestamp, civil};
+use rowlock_client::zones;
 
 /// The value of `--at`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,7 +23,9 @@ impl FromStr for At {
             return Ok(Self::Latest);
         }
         let parser = DateTimeParser::new().disambiguation(Disambiguation::Reject);
-        match parser.parse_zoned_datetime(text).map(|it| it.timestamp()).or_else(|_| text.parse()) {
+        let zoned = parser.parse_zoned_datetime_with(&zones::database(), text).ok();
+        let zoned = zoned.filter(|it| !it.time_zone().is_unknown());
+        match zoned.map_or_else(|| text.parse(), |it| Ok(it.timestamp())) {
             Ok(time) => Ok(Self::Time(from_ms(to_ms(time)))),
             Err(_) if text.ends_with(']') => Err(
                 "the time zone is unknown, or daylight saving time makes this time ambiguous or invalid: give \

@@ -4,6 +4,7 @@
 
 pub mod context;
 pub mod error;
+pub mod hall_clock;
 pub mod process;
 pub mod reporter;
 pub mod signals;

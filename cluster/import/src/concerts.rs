@@ -131,7 +131,7 @@ fn event(
         city: venue.doc.city.clone(),
         country: venue.doc.country.clone(),
         date_ms,
-        sale_start_ms: terms.sale_start.start_ms(date_ms, now_ms)?,
+        sale_start_ms: terms.sale_start.start_ms(date_ms, &venue.doc.time_zone, now_ms)?,
         currency: terms.currency.as_str().to_owned(),
         prices,
         image_url: String::new(),

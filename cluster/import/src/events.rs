@@ -15,7 +15,9 @@ use rowlock_client::plan::season::{self, Hall, Import};
 use rowlock_client::plan::table::Mapping;
 use rowlock_client::plan::text::Encoding;
 use rowlock_client::types::EventSpec;
+use rowlock_client::zones;
 use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::hall_clock::HallClock;
 use rowlock_cluster_base::reporter::Reporter;
 use rowlock_proto::VenueId;
 use rowlock_proto::seat_map::SeatMap;
@@ -30,7 +32,7 @@ use crate::nyphil::{self, Calendar, Concert};
 use crate::sale::SaleRule;
 use crate::target::ClusterTarget;
 use crate::venue_rule::{Seating, VenueRule};
-use crate::{Refused, clashes, hall, text};
+use crate::{Refused, clashes, hall, preview, text};
 
 #[derive(Clone, Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("seats").required(true))]
@@ -67,7 +69,7 @@ pub struct ImportArgs {
     /// Currency of the prices, as an ISO 4217 code.
     #[arg(long, default_value = "USD")]
     currency: Currency,
-    /// Start of sales: 90d-before, 12h-before, 2027-01-15, 2027-01-15T10:00:00Z or now.
+    /// Start of sales: 90d-before, 12h-before, 2027-01-15 (midnight at the venue), 2027-01-15T10:00:00Z or now.
     #[arg(long, value_name = "RULE", default_value = "90d-before")]
     sale_start: SaleRule,
     /// Years to move every date by. Past events can be imported, but not sold.
@@ -103,7 +105,7 @@ pub struct ImportArgs {
 }
 
 fn zone(name: &str) -> Result<TimeZone, String> {
-    TimeZone::get(name).map_err(|error| error.to_string())
+    zones::find(name).map_err(|error| error.to_string())
 }
 
 /// Result of an import of events.
@@ -175,11 +177,8 @@ pub async fn import(args: &ImportArgs, context: &Context) -> anyhow::Result<Repo
         Some(_) | None => Vec::new(),
     };
     let named = |spec: &EventSpec| {
-        format!(
-            "'{}' on {}",
-            spec.name.escape_debug(),
-            Preview::new(spec.clone(), Arc::default(), false).begins
-        )
+        let begins = HallClock::of(spec).format(spec.date_ms, preview::START_FORMAT);
+        format!("'{}' on {begins}", spec.name.escape_debug())
     };
     let clashes =
         clashes::find(&drafts.events, &stored).into_iter().map(|it| it.map(named)).collect();
@@ -287,8 +286,8 @@ fn hall_of(
     match rule.seating(name) {
         Some(Seating::Existing(id)) => {
             let venue = existing.get(&id).ok_or_else(|| format!("there is no venue {id}"))?;
-            let name = venue.doc.time_zone.as_str();
-            Ok(Hall::new(&venue.map, if name.is_empty() { TimeZone::UTC } else { zone(name)? }))
+            let zone = zones::of_venue(&venue.doc.time_zone).map_err(|error| error.to_string())?;
+            Ok(Hall::new(&venue.map, zone))
         }
         Some(Seating::Drawn { seats }) => {
             let unknown =

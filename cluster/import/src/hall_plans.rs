@@ -20,7 +20,6 @@ use rowlock_proto::seat_map::SeatMap;
 use serde::Serialize;
 
 use crate::plan_changes::{self, EditArgs};
-use crate::plan_file;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct ChangeArgs {
@@ -84,7 +83,7 @@ struct Edit<'a> {
 }
 
 pub async fn change(args: &ChangeArgs, context: &Context) -> anyhow::Result<Report> {
-    let (renames, (plan, _)) = (args.edit.renames()?, plan_file::read(&args.edit.plan)?);
+    let (renames, plan) = (args.edit.renames()?, args.edit.read_plan()?);
     let client = context.connect().await?;
     let venue = client.venue(args.venue).await.context("find the venue")?.value.venue;
     let bytes =

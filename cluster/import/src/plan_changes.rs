@@ -3,6 +3,7 @@
 use anyhow::{Context as _, anyhow};
 use rowlock_client::key::request_key;
 use rowlock_client::plan::change::{PlanChange, Renames};
+use rowlock_client::plan::{Plan, longest_row};
 use rowlock_client::plan_changes::{Effect, PlanPreview};
 use rowlock_client::types::EventId;
 use rowlock_client::{CLUSTER, Error};
@@ -24,7 +25,7 @@ pub struct ChangeArgs {
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct EditArgs {
     #[command(flatten)]
-    pub(crate) plan: PlanFile,
+    plan: PlanFile,
     /// A new label, as SECTION, SECTION/ROW or SECTION/ROW/SEAT. Write \/ for a slash in a name. Can be repeated.
     #[arg(long, num_args = 2, value_names = ["OLD", "NEW"])]
     rename: Vec<String>,
@@ -103,6 +104,14 @@ fn label_parts(label: &str) -> Vec<String> {
 }
 
 impl EditArgs {
+    /// Reads the edited plan. In a dry run, a note shows one row in full, so that its order can be checked.
+    pub(crate) fn read_plan(&self) -> anyhow::Result<Plan> {
+        let (mut plan, _) = plan_file::read(&self.plan)?;
+        let row = longest_row(&plan.map).filter(|_| self.dry_run);
+        plan.notes.extend(row.map(|row| format!("the longest row is {row}")));
+        Ok(plan)
+    }
+
     pub(crate) fn renames(&self) -> anyhow::Result<Renames> {
         let areas = self.rename_area.as_chunks().0.iter();
         let renames = areas.fold(Renames::default(), |all, [from, to]| all.area(from, to));
@@ -115,7 +124,7 @@ impl EditArgs {
 }
 
 pub async fn change(args: &ChangeArgs, context: &Context) -> anyhow::Result<Report> {
-    let (renames, (plan, _)) = (args.edit.renames()?, plan_file::read(&args.edit.plan)?);
+    let (renames, plan) = (args.edit.renames()?, args.edit.read_plan()?);
     let client = context.connect().await?;
     let event = client.event(args.event).await.context("find the event")?.value;
     let current = client.seat_map_of(&event).await.context("fetch the seat map")?;

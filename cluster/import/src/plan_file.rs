@@ -58,7 +58,9 @@ pub(super) fn read(args: &PlanFile) -> anyhow::Result<(Plan, Vec<csv::KnownColum
             }
             let mut rules = args.columns.clone().unwrap_or_default();
             if let Some(rule) = &args.category_by {
-                rules.mapping.categories = rule.clone();
+                rules
+                    .set_category_rule(rule.clone())
+                    .map_err(|reason| anyhow!("--category-by {reason}"))?;
             }
             rules.mapping.arrangement = args.arrange;
             let list = text::read_table(

@@ -3,13 +3,14 @@
 use std::fmt;
 use std::sync::Arc;
 
-use jiff::Timestamp;
-use jiff::tz::TimeZone;
 use rowlock_client::plan::money;
 use rowlock_client::types::EventSpec;
+use rowlock_cluster_base::hall_clock::HallClock;
 use rowlock_proto::seat_map::Category;
 use serde::{Serialize, Serializer};
 use serde_json::Number;
+
+pub(super) const START_FORMAT: &str = "%a %Y-%m-%d %H:%M %Z";
 
 #[derive(Clone, Debug, Serialize)]
 pub struct Preview {
@@ -19,7 +20,7 @@ pub struct Preview {
     local_date: String,
     /// The same for people, with its weekday.
     #[serde(skip)]
-    pub(super) begins: String,
+    begins: String,
     currency: String,
     prices: Prices,
     /// The event exists, and would keep the prices that it has.
@@ -49,15 +50,12 @@ impl Serialize for Prices {
 
 impl Preview {
     pub(super) fn new(spec: EventSpec, categories: Arc<[Category]>, already_there: bool) -> Self {
-        let instant =
-            i64::try_from(spec.date_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
-        let zone = TimeZone::get(&spec.time_zone).unwrap_or(TimeZone::UTC);
-        let local = instant.unwrap_or(Timestamp::UNIX_EPOCH).to_zoned_datetime(zone);
+        let clock = HallClock::of(&spec);
         Self {
             name: spec.name,
             venue: spec.venue_name,
-            local_date: local.strftime("%Y-%m-%dT%H:%M:%S%:z").to_string(),
-            begins: local.strftime("%a %Y-%m-%d %H:%M %Z").to_string(),
+            local_date: clock.format(spec.date_ms, "%Y-%m-%dT%H:%M:%S%:z"),
+            begins: clock.format(spec.date_ms, START_FORMAT),
             currency: spec.currency.clone(),
             prices: Prices { minor_units: spec.prices, currency: spec.currency, categories },
             already_there,

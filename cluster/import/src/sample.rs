@@ -9,7 +9,6 @@ use anyhow::{Context as _, anyhow};
 use futures_util::future::join_all;
 use indicatif::ProgressBar;
 use jiff::civil::{Time, Weekday};
-use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 use rowlock_client::plan::layout::Arrangement;
 use rowlock_client::plan::prices::PriceRule;
@@ -166,7 +165,7 @@ fn theatre() -> anyhow::Result<VenueDraft> {
 
 /// The theatre's season, from the first Thursday that is more than ten days away.
 fn season(theatre: &VenueDraft, now: Timestamp, now_ms: u64) -> anyhow::Result<Vec<EventDraft>> {
-    let zone = TimeZone::get(THEATRE_ZONE).context("find the theatre's time zone")?;
+    let zone = rowlock_client::zones::find(THEATRE_ZONE).context("find the theatre's time zone")?;
     let start =
         now.checked_add(SignedDuration::from_hours(10 * 24)).context("schedule the sample play")?;
     let first = zone.to_datetime(start).date().nth_weekday(1, Weekday::Thursday)?;
@@ -294,7 +293,7 @@ pub fn shifted_concerts(now: Timestamp) -> anyhow::Result<Vec<Concert>> {
 
 /// Home games, which are invented: the next three Saturdays that are ten days away or more.
 fn games(stadium: &VenueDraft, now: Timestamp, now_ms: u64) -> anyhow::Result<Vec<EventDraft>> {
-    let zone = TimeZone::get(STADIUM_ZONE).context("find the stadium's time zone")?;
+    let zone = rowlock_client::zones::find(STADIUM_ZONE).context("find the stadium's time zone")?;
     let start = now
         .checked_add(SignedDuration::from_hours(10 * 24))
         .context("schedule the sample games")?;

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, anyhow, bail};
-use jiff::tz::TimeZone;
-use rowlock_client::plan::{best_rows, csv, pretix};
+use rowlock_client::plan::{best_rows, csv, longest_row, pretix};
 use rowlock_client::types::VenueId;
+use rowlock_client::zones;
 use rowlock_cluster_base::context::Context;
 use rowlock_proto::SeatMapHash;
 use rowlock_proto::seat_map::SeatMap;
@@ -71,7 +71,7 @@ fn longitude(text: &str) -> Result<i64, String> {
 }
 
 fn time_zone(text: &str) -> Result<String, String> {
-    match TimeZone::get(text) {
+    match zones::find(text) {
         Ok(zone) => Ok(zone.iana_name().unwrap_or(text).to_owned()),
         Err(_) if text.is_empty() => Ok(String::new()),
         Err(_) => Err("unknown time zone: expected a name such as Europe/Berlin".to_owned()),
@@ -100,6 +100,9 @@ pub struct Report {
     pub columns: BTreeMap<&'static str, String>,
     /// Rows that are sold first as "best available".
     pub best_rows: Vec<String>,
+    /// All seats of the longest row, in the order in which they are sold as neighbours.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub longest_row: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -176,6 +179,7 @@ fn report(
         notes,
         columns: columns.into_iter().map(|column| (column.meaning, column.header)).collect(),
         best_rows: best.collect(),
+        longest_row: longest_row(&draft.map),
     }
 }
 

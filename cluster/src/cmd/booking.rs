@@ -4,8 +4,8 @@ use rowlock_client::plan::money;
 use rowlock_client::types::EventId;
 use rowlock_cluster_admin::bookings::{self, Booking, Name, Summary};
 use rowlock_cluster_admin::diagnosis::printable;
-use rowlock_cluster_backup::time::shown;
 use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::hall_clock::HallClock;
 use rowlock_cluster_base::table::{or_dash, row, table};
 
 use crate::cmd::output::Output;
@@ -41,7 +41,8 @@ pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Resu
             output.show(&bookings::show(context, booking).await?, details)?
         }
         Action::List { event, held } => {
-            output.show(&bookings::list(context, event, held).await?, |all| list(all))?;
+            let (all, clock) = bookings::list(context, event, held).await?;
+            output.show(&all, |all| list(all, &clock))?;
         }
     }
     Ok(true)
@@ -51,7 +52,8 @@ fn amount(minor: u64, Summary { currency, .. }: &Summary) -> String {
     format!("{} {currency}", money::format(minor, currency))
 }
 
-fn list(all: &[Summary]) -> String {
+fn list(all: &[Summary], clock: &HallClock) -> String {
+    let shown = |time| clock.exact(time);
     let row = |it: &Summary| {
         let (total, expires) = (amount(it.total_minor, it), or_dash(it.expires.map(shown)));
         row![it.reference, it.state, total, shown(it.created), expires, it.user]
@@ -60,7 +62,8 @@ fn list(all: &[Summary]) -> String {
 }
 
 fn details(booking: &Booking) -> String {
-    let Booking { summary, event, event_name, payment_attempts, .. } = booking;
+    let Booking { summary, event, event_name, payment_attempts, clock, .. } = booking;
+    let shown = |time| clock.exact(time);
     let fields = [
         ("Booking", Some(summary.id.clone())),
         ("Reference", Some(summary.reference.clone())),

@@ -79,6 +79,9 @@ fn write_import(report: &Report, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let columns = report.columns.iter().map(|(meaning, header)| format!("{meaning}={header}"));
         writeln!(f, "columns: {}", columns.collect::<Vec<_>>().join(", "))?;
     }
+    if let Some(row) = &report.longest_row {
+        writeln!(f, "longest row: {row}")?;
+    }
     if !report.best_rows.is_empty() {
         writeln!(f, "sold first as best available: {}", report.best_rows.join("; "))?;
     }

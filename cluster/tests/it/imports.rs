@@ -1,6 +1,7 @@
 //! Dry runs of `rowctl` imports, with halls and seasons from the kinds of file that users have.
 
 use std::path::Path;
+use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use rowlock_client::engine::{Customer, Engine, Key, NewEvent, NewVenue};
@@ -30,6 +31,38 @@ fn a_seat_list_is_shown_as_it_was_understood() {
     assert_eq!(reported["columns"], json!({"section": "Block", "row": "Reihe", "seat": "Platz"}));
     let best = ["Süd, row 2, seats 1 to 2", "Süd, row 1, seats 1 to 2", "Süd, row 3, seat 1"];
     assert_eq!((&reported["seats"], &reported["best_rows"]), (&json!(5), &json!(best)));
+    assert_eq!(reported["longest_row"], "Süd, row 1: 1 2");
+
+    let both = ["--columns", "category=Block", "--category-by", "single"];
+    rowctl(&[&args[..], &both].concat()).exits(1).notes("can't be combined");
+}
+
+#[test]
+fn time_zones_of_the_machine_change_nothing() {
+    // This database has one zone, which it takes for UTC.
+    let dir = tempfile::tempdir().unwrap();
+    let counts = [0_u32, 0, 0, 0, 1, 4].map(u32::to_be_bytes).concat();
+    let utc = [b"TZif".as_slice(), &[0; 16], &counts, &[0; 6], b"UTC\0"].concat();
+    std::fs::create_dir(dir.path().join("Asia")).unwrap();
+    std::fs::write(dir.path().join("Asia/Tokyo"), utc).unwrap();
+    let file = dir.path().join("season.csv");
+    std::fs::write(&file, "date,time,name,price\n2099-02-20,19:30,Gala,20\n").unwrap();
+
+    for (zone, start) in [("Asia/Tokyo", "19:30 JST"), ("US/Eastern", "19:30 EST")] {
+        let mut import = Command::new(env!("CARGO_BIN_EXE_rowctl"));
+        import.args([
+            "event",
+            "import",
+            "--dry-run",
+            "--map-by-venue",
+            "*=300",
+            "--time-zone",
+            zone,
+        ]);
+        import.arg(&file).env("TZDIR", dir.path()).env("TZ", "Pacific/Auckland");
+        let printed = rowlock_testing::run(&mut import).stdout;
+        assert!(printed.contains(start), "{zone}: {printed}");
+    }
 }
 
 #[test]

@@ -8,8 +8,10 @@ use crate::support::seasons::{Season, Subscriber, dates, in_days, renewal_tokens
 
 /// Returns a plan with two seats in each of these rows of the balcony, and two on the floor.
 fn seat_list(rows: &[&str]) -> String {
-    let rows = Vec::from_iter(rows.iter().map(|row| format!("BALCONY,{row},1,2,Balcony\n")));
-    format!("section,row,seat,last-seat,category\n{}FLOOR,F,1,2,Floor", rows.concat())
+    let rows = Vec::from_iter(
+        (0..).zip(rows).map(|(at, row)| format!("BALCONY,{row},1,2,Balcony,{at}\n")),
+    );
+    format!("section,row,seat,last-seat,category,grid-row\n{}FLOOR,F,1,2,Floor,0", rows.concat())
 }
 
 fn plan(rows: &[&str], renames: &[(&str, &str)]) -> Value {

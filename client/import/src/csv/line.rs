@@ -8,13 +8,13 @@ use rowlock_proto::seat_map::{SEATS_MAX, TEXT_MAX, flag};
 use super::RUN_SEATS_MAX;
 use super::mapping::{CategoryRule, ColumnMapping, Columns, SeatCells};
 use crate::companion::CAPACITY_MAX;
+use crate::numbering::Key;
 use crate::table::{Line, Table, is_among, plain, shown};
+use crate::values::Values;
 use crate::{PlanErrors, cell, dates, labels, to_mm, words};
 
 /// Largest row or column number in a zone's grid.
 const GRID_MAX: u32 = 10_000;
-/// Maximum number of unknown kinds of places that a note names.
-const KINDS_SHOWN_MAX: usize = 5;
 /// Name of the default category, for a list that specifies no categories.
 const ONLY_CATEGORY: &str = "Standard";
 
@@ -32,6 +32,9 @@ pub(super) enum Entry {
     Gap {
         section: String,
         row: String,
+        /// The number in its seat cell.
+        number: Option<u64>,
+        is_aisle: bool,
     },
     Standing {
         section: String,
@@ -72,7 +75,9 @@ pub(super) struct Reading<'a> {
     /// a decimal number too.
     decimal_signs: BTreeSet<char>,
     /// Unrecognised values of the kind column. Their places were treated as ordinary seats.
-    unknown_kinds: BTreeSet<String>,
+    unknown_kinds: Values,
+    /// Capacities on the lines of seats, where they mean nothing.
+    seat_capacities: Values,
 }
 
 impl<'a> Reading<'a> {
@@ -119,7 +124,8 @@ impl<'a> Reading<'a> {
             fractions,
             runs_are_labels,
             decimal_signs,
-            unknown_kinds: BTreeSet::new(),
+            unknown_kinds: Values::default(),
+            seat_capacities: Values::default(),
         }
     }
 
@@ -132,6 +138,11 @@ impl<'a> Reading<'a> {
             return Some(Entry::Gap {
                 section: self.cell_text(line, section),
                 row: self.cell_text(line, row),
+                number: Key::of(&self.cell_text(line, self.columns.seat)).number(),
+                is_aisle: self
+                    .columns
+                    .kind
+                    .is_some_and(|it| is_among(words::KINDS_AISLE, &plain(&line.cell(it)))),
             });
         }
         let section = self.parse_label(line, self.columns.section, "section", errors);
@@ -153,6 +164,10 @@ impl<'a> Reading<'a> {
         }
         let row = self.parse_label(line, self.columns.row, "row", errors);
         let labels = self.parse_seat_labels(line, errors);
+        let capacity = self.columns.capacity.map(|it| line.cell(it)).unwrap_or_default();
+        if !capacity.is_empty() && capacity != labels.len().to_string() {
+            self.seat_capacities.add(&capacity, line.number);
+        }
         let flags = kind.flags() | self.parse_flags(line, errors);
         let place = self.parse_position(line, errors);
         (errors.total() == before).then_some(Entry::Seats {
@@ -165,12 +180,14 @@ impl<'a> Reading<'a> {
         })
     }
 
-    /// Returns a note that names the unknown kinds of places, if there are any.
-    pub(super) fn unknown_kinds_note(&self) -> Option<String> {
-        let kinds: Vec<_> = self.unknown_kinds.iter().map(|kind| format!("'{kind}'")).collect();
-        (!kinds.is_empty()).then(|| {
-            format!("places of kinds that are not known were taken as seats: {}", kinds.join(", "))
-        })
+    /// Returns notes on the cells that had no effect.
+    pub(super) fn notes(&self) -> impl Iterator<Item = String> {
+        let all = [
+            ("places of kinds that are not known were taken as seats", &self.unknown_kinds),
+            ("capacities of lines with a row and a seat were left out", &self.seat_capacities),
+        ];
+        let found = all.into_iter().filter(|(_, values)| values.distinct().next().is_some());
+        found.map(|(what, values)| format!("{what}: {}", values.describe(|_| true)))
     }
 
     fn parse_kind(&mut self, line: &Line) -> Kind {
@@ -187,10 +204,7 @@ impl<'a> Reading<'a> {
         ];
         known.into_iter().find(|(words, _)| is_among(words, &word)).map_or_else(
             || {
-                self.unknown_kinds.insert(shown(&text).into_owned());
-                if self.unknown_kinds.len() > KINDS_SHOWN_MAX {
-                    self.unknown_kinds.pop_last();
-                }
+                self.unknown_kinds.add(&text, line.number);
                 Kind::Seat
             },
             |(_, kind)| kind,

@@ -133,6 +133,9 @@ fn split_rules(text: &str) -> Result<Vec<(String, String)>, String> {
 impl ColumnMapping {
     fn set(&mut self, meaning: &str, header: String) -> Result<(), String> {
         if meaning == "category" {
+            if self.categories != CategoryRule::Guess {
+                return Err("'category' is given twice".to_owned());
+            }
             self.categories = CategoryRule::Column(header);
             return Ok(());
         }
@@ -253,6 +256,12 @@ impl Columns {
             let what = "the columns x and y must be given together";
             search.errors.push("", search.message_with_headers(what));
         }
+        let position = x.zip(y);
+        if position.is_some() && (mapping.grid_row.is_some() || mapping.grid_column.is_some()) {
+            let what = "grid-row and grid-column have no effect beside the positions x and y; remove their rules, or \
+                        ignore the columns x and y";
+            search.errors.push("", what);
+        }
         if section.or(row).or(seat).is_none() {
             let what = "the list has no header line; add one that names the columns, such as section,row,seat";
             search.errors.push("", what);
@@ -261,15 +270,14 @@ impl Columns {
         search.errors.or(())?;
         let ((section, row), seat) =
             chosen.ok_or_else(|| PlanErrors::one("", "a required column is missing"))?;
-        let position = x.zip(y);
         Ok(Self {
             section,
             row,
             seat,
             seat_cells,
             last_seat,
-            grid_row,
-            grid_column,
+            grid_row: grid_row.filter(|_| position.is_none()),
+            grid_column: grid_column.filter(|_| position.is_none()),
             position,
             category,
             kind,

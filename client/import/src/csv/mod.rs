@@ -2,7 +2,7 @@
 //!
 //! A [`ColumnMapping`] gives the meaning of each column. Columns that it omits are guessed from well-known headers, and
 //! an ambiguous guess is an error. Seats can have coordinates, positions in their zone's grid, or neither. In the last
-//! case they are placed in the order of the file, and [`layout`](super::layout) computes their positions.
+//! case their labels give their order, and [`layout`](super::layout) computes their positions.
 //!
 //! A cell that is ambiguous, or that a spreadsheet has corrupted, is refused with its line and column. A wrong guess would
 //! go unnoticed, because nobody compares ten thousand seats with their list. [`parse_verbatim`] is for lists that a
@@ -10,6 +10,7 @@
 
 mod line;
 mod mapping;
+mod order;
 mod seats;
 mod standing;
 
@@ -17,6 +18,7 @@ use std::io::Read;
 
 use rowlock_proto::seat_map::SeatMap;
 
+use super::layout::Arrangement;
 use super::table::Table;
 use super::unread::Unread;
 use super::{Plan, PlanErrors, focus, text};
@@ -59,6 +61,18 @@ pub fn parse_verbatim(
 }
 
 impl ColumnRules {
+    /// Sets the source of the categories. Fails if the mapping names a column for them, which would be lost.
+    pub fn set_category_rule(&mut self, rule: CategoryRule) -> Result<(), String> {
+        if self.mapping.categories != CategoryRule::Guess && self.mapping.categories != rule {
+            return Err(
+                "can't be combined with the column mapping category=HEADER; use one of them"
+                    .to_owned(),
+            );
+        }
+        self.mapping.categories = rule;
+        Ok(())
+    }
+
     /// Like the function [`parse_text`], without the ignored columns.
     pub fn parse_text(&self, text: &str) -> Result<(Plan, Vec<KnownColumn>), PlanErrors> {
         parse_list(text, &self.mapping, &self.ignored, LabelMode::Cleaned)
@@ -84,7 +98,9 @@ fn parse_list(
     let mut errors = PlanErrors::default();
     let used = columns.meanings();
     let is_unread = |at: &usize| used.iter().all(|it| it.1 != *at) && !columns.ignored.contains(at);
-    let mut unread = Unread::new((0..table.headers().len()).filter(is_unread));
+    let mut unread = Unread::new((0..table.headers().len()).filter(is_unread)).with_texts(
+        [columns.section, columns.row, columns.seat].into_iter().chain(columns.category),
+    );
     for line in table.lines() {
         match line {
             Ok(line) => {
@@ -95,8 +111,8 @@ fn parse_list(
             }
             Err(problem) => errors.add(problem),
         }
-        if list.is_full() {
-            errors.push("", "the list has more seats than one map may have");
+        if let Some(what) = list.excess() {
+            errors.push("", format!("the list has more {what} than one map may have"));
             break;
         }
         if errors.total() >= PROBLEMS_COUNTED_MAX {
@@ -104,6 +120,7 @@ fn parse_list(
         }
     }
     errors.or(())?;
+    let order_notes = list.arrange(&columns, mode)?;
     let mut map = list.into_map(mapping.arrangement)?;
     let mut notes = columns.unused_column_notes(table.headers());
     let warnings = unread.warnings(table.headers());
@@ -112,13 +129,17 @@ fn parse_list(
             "column {it}; if it matters, map the column, remove those lines or block their seats"
         )
     }));
-    notes.extend(reading.unknown_kinds_note());
+    notes.extend(reading.notes());
     if !map.areas.is_empty() {
         notes.push(format!(
             "{} standing area(s) have no outline in a list: they are drawn behind the seats",
             map.areas.len()
         ));
     }
+    if columns.position.is_some() && mapping.arrangement != Arrangement::Auto {
+        notes.push("the list gives positions, so its sections were not arranged".to_owned());
+    }
+    notes.extend(order_notes);
     notes.extend(focus::set(&mut map));
     Ok((Plan { name: String::new(), map, notes }, name_columns(&table, &columns)))
 }

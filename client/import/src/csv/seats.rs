@@ -8,6 +8,7 @@ use rowlock_proto::seat_map::{
 
 use super::line::{Entry, LabelMode, Place, Spellings};
 use super::mapping::Columns;
+use super::order;
 use super::standing::Standing;
 use crate::pretix::colour;
 use crate::table::Table;
@@ -15,6 +16,8 @@ use crate::{PlanErrors, fit_map_to_contents, labels, layout};
 
 /// Space around the outermost seats.
 const MARGIN_MM: i32 = 2_000;
+/// Gaps are kept until their rows are in order, so their number needs a limit too.
+const GAPS_MAX: usize = 2 * SEATS_MAX;
 
 #[derive(Debug, Default)]
 pub(super) struct SeatList {
@@ -28,29 +31,49 @@ pub(super) struct SeatList {
     category_spellings: Option<Spellings>,
     standing: Standing,
     seats: usize,
+    /// True if the list has no positions and no grid columns, which would leave the gaps by themselves.
+    needs_gaps: bool,
+    /// The gaps by section and row. A gap may be listed before its row's first seat.
+    gaps: BTreeMap<(String, String), Vec<Gap>>,
+    gap_count: usize,
 }
 
-#[derive(Debug)]
-struct ListSection {
-    name: String,
-    rows: Vec<ListRow>,
+#[derive(Debug, Default)]
+pub(super) struct ListSection {
+    pub(super) name: String,
+    pub(super) rows: Vec<ListRow>,
     by_label: BTreeMap<String, usize>,
+    /// Index of the row of the section's latest line.
+    latest_row: usize,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct ListRow {
+    pub(super) label: String,
+    /// The row's first line.
+    pub(super) line: u64,
+    pub(super) seats: Vec<ListSeat>,
+    pub(super) gaps: Vec<Gap>,
+    /// True if lines of other rows stand between its own.
+    pub(super) is_scattered: bool,
 }
 
 #[derive(Debug)]
-struct ListRow {
-    label: String,
-    seats: Vec<ListSeat>,
-    /// Number of seats and gaps in the row so far.
-    places: u32,
-}
-
-#[derive(Debug)]
-struct ListSeat {
-    label: String,
+pub(super) struct ListSeat {
+    pub(super) label: String,
     category: u8,
     flags: u8,
-    place: Place,
+    pub(super) place: Place,
+}
+
+/// A line for an aisle, a pillar or an empty place.
+#[derive(Debug)]
+pub(super) struct Gap {
+    pub(super) line: u64,
+    /// Number of its row's seats in earlier lines.
+    pub(super) seats_before: usize,
+    pub(super) number: Option<u64>,
+    pub(super) is_aisle: bool,
 }
 
 impl SeatList {
@@ -61,22 +84,26 @@ impl SeatList {
         Self {
             section_spellings: spellings(columns.section),
             category_spellings: spellings(columns.category.unwrap_or(columns.section)),
+            needs_gaps: columns.position.is_none() && columns.grid_column.is_none(),
             ..Self::default()
         }
     }
 
-    pub(super) fn is_full(&self) -> bool {
-        self.seats > SEATS_MAX
+    /// Returns what the list has too many of.
+    pub(super) fn excess(&self) -> Option<&'static str> {
+        let seats = (self.seats > SEATS_MAX).then_some("seats");
+        seats.or((self.gap_count > GAPS_MAX).then_some("gaps"))
     }
 
     /// Adds an entry to the list. `line` is its line number, for error messages.
     pub(super) fn add_entry(&mut self, entry: Entry, line: u64, errors: &mut PlanErrors) {
         match entry {
-            // A gap before the first seat, or between rows, is ignored.
-            Entry::Gap { section, row } => {
-                if let Some(row) = self.existing_row(&section, &row) {
-                    row.places += 1;
-                }
+            Entry::Gap { .. } if !self.needs_gaps => {}
+            Entry::Gap { section, row, number, is_aisle } => {
+                let seats_before = self.existing_row(&section, &row).map_or(0, |it| it.seats.len());
+                let gap = Gap { line, seats_before, number, is_aisle };
+                self.gaps.entry((section, row)).or_default().push(gap);
+                self.gap_count += 1;
             }
             Entry::Standing { section, category, capacity } => {
                 let category = self.category_index(&category, line, errors);
@@ -90,12 +117,11 @@ impl SeatList {
                     // The seats of a range get consecutive grid columns.
                     let place = match place {
                         Place::Grid { column, row: grid_row } => Place::Grid {
-                            column: Some(column.map_or(row.places, |column| column + offset)),
+                            column: column.map(|column| column + offset),
                             row: grid_row,
                         },
                         place => place,
                     };
-                    row.places += 1;
                     row.seats.push(ListSeat { label, category, flags, place });
                 }
             }
@@ -142,15 +168,35 @@ impl SeatList {
         }
         let index = *self.by_name.entry(section.to_owned()).or_insert_with(|| {
             let name = section.to_owned();
-            self.sections.push(ListSection { name, rows: Vec::new(), by_label: BTreeMap::new() });
+            self.sections.push(ListSection { name, ..ListSection::default() });
             self.sections.len() - 1
         });
         let section = &mut self.sections[index];
         let index = *section.by_label.entry(label.to_owned()).or_insert_with(|| {
-            section.rows.push(ListRow { label: label.to_owned(), seats: Vec::new(), places: 0 });
+            section.rows.push(ListRow { label: label.to_owned(), line, ..ListRow::default() });
             section.rows.len() - 1
         });
-        &mut section.rows[index]
+
+        let row = &mut section.rows[index];
+        row.is_scattered |= !row.seats.is_empty() && section.latest_row != index;
+        section.latest_row = index;
+        row
+    }
+
+    /// Puts the seats and rows into the hall's order, and returns notes on it. No entry may be added afterwards.
+    pub(super) fn arrange(
+        &mut self,
+        columns: &Columns,
+        mode: LabelMode,
+    ) -> Result<Vec<String>, PlanErrors> {
+        let mut stray_gaps = Vec::new();
+        for ((section, label), gaps) in std::mem::take(&mut self.gaps) {
+            match self.existing_row(&section, &label) {
+                Some(row) => row.gaps = gaps,
+                None => stray_gaps.extend(gaps),
+            }
+        }
+        order::arrange(&mut self.sections, &stray_gaps, columns, mode)
     }
 
     pub(super) fn into_map(self, arrangement: layout::Arrangement) -> Result<SeatMap, PlanErrors> {
@@ -246,7 +292,8 @@ impl Grid {
             .zip(self.places)
             .map(|(row, places)| {
                 let mut seats: Vec<_> = places.into_iter().zip(row.seats).collect();
-                seats.sort_by_key(|((column, _), _)| *column);
+                // A row at the side of the hall runs down one column.
+                seats.sort_by_key(|(place, _)| *place);
                 let front = seats.iter().map(|((_, row), _)| *row).min();
                 let seats = seats.into_iter().map(|((column, grid_row), seat)| {
                     let (x_mm, y_mm) = match seat.place {

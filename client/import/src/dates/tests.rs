@@ -132,7 +132,7 @@ fn time_is_split_from_its_date() {
 
 #[test]
 fn times_that_the_clocks_skip_or_repeat_are_refused() {
-    let berlin = TimeZone::get("Europe/Berlin").expect("a zone");
+    let berlin = rowlock_zones::find("Europe/Berlin").expect("a zone");
     let at = |day, hour| to_instant(day, time(hour, 30, 0, 0), &berlin).map(|it| it.to_string());
     assert!(at(date(2027, 3, 28), 2).expect_err("skipped").contains("skip it"));
     assert!(at(date(2027, 10, 31), 2).expect_err("repeated").contains("show it twice"));

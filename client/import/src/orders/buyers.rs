@@ -8,6 +8,8 @@ use crate::unread::mentions;
 const NOT_GIVEN: &str = "info requested";
 const SEVERAL_PEOPLE: &str =
     "Some orders name several people. The first is taken as the buyer, and gets all their tickets.";
+const NO_STREET: &str =
+    "Some lines have a postcode, city or country, but no street. Their addresses are left out.";
 const SEVERAL_SUBSCRIBERS: &str = "An earlier line of the same subscriber has other details, and that person gets all the \
     seats. If these are different subscribers, give each a customer number.";
 
@@ -69,6 +71,12 @@ impl Reader<'_> {
     }
 
     pub(super) fn read_buyer(&mut self, line: &Line, at: usize) {
+        let has_town =
+            ["postcode", "city", "country"].iter().any(|it| !self.cell(line, it).is_empty());
+        if has_town && self.cell(line, "address").is_empty() {
+            self.note_once(NO_STREET);
+        }
+
         let mut person = self.person(line);
         let mut is_another = false;
         for (index, (field, text)) in BUYER_FIELDS.into_iter().zip(&mut person).enumerate() {
@@ -119,8 +127,14 @@ impl Reader<'_> {
         if !is_another {
             let buyer = self.list.orders[at].buyer.iter_mut();
             buyer.zip(person).filter(|it| !it.1.is_empty()).for_each(|(known, text)| *known = text);
-        } else if !self.has_subscribers && !self.list.notes.iter().any(|it| it == SEVERAL_PEOPLE) {
-            self.list.notes.push(SEVERAL_PEOPLE.to_owned());
+        } else if !self.has_subscribers {
+            self.note_once(SEVERAL_PEOPLE);
+        }
+    }
+
+    fn note_once(&mut self, note: &str) {
+        if !self.list.notes.iter().any(|it| it == note) {
+            self.list.notes.push(note.to_owned());
         }
     }
 }

@@ -8,9 +8,9 @@ use std::fmt;
 
 use csv::StringRecord;
 
-use super::validity::is_status_header;
+use super::validity::{is_status_header, obeys_mapping};
 use super::{Target, basis, cells};
-use crate::mapping::{missing, takes_value};
+use crate::mapping::{IGNORE, missing, takes_value, without_effect};
 use crate::table::{Line, Mapping, column_letters, is_among, plain, shown};
 use crate::unread::mentions;
 use crate::{PlanErrors, dates, words};
@@ -48,6 +48,15 @@ pub const FIELDS: &[&str] = &[
     "paidstatus",
     "unpaidstatus",
     "cancelledstatus",
+];
+/// Fields that are read only together with another.
+const NEEDS: [(&str, &str); 6] = [
+    ("time", "date"),
+    ("row", "seat"),
+    ("lastseat", "seat"),
+    ("postcode", "address"),
+    ("city", "address"),
+    ("country", "address"),
 ];
 /// Headers of a date that may be the purchase's.
 const ANY_DATE: &str = "date|datum|datetime";
@@ -327,6 +336,37 @@ pub(super) fn confirm<I: Iterator<Item = Line>>(
     columns.retain(|it| {
         chosen.iter().all(|&(field, index)| it.field != field || index == Some(it.index))
     });
+}
+
+/// Refuses a mapping with a rule that the chosen `columns` don't obey. Every reader of orders, subscribers and guests
+/// calls this last, so that no step before it can drop a rule unnoticed.
+pub(super) fn check_rules(
+    columns: &[Column],
+    headers: &StringRecord,
+    mapping: &Mapping,
+) -> Result<(), PlanErrors> {
+    let has = |field: &str| columns.iter().any(|it| it.field == field);
+    let mut errors = PlanErrors::default();
+    for (meaning, index) in mapping.columns(headers)? {
+        let field = if basis::FIELDS.iter().any(|it| it.0 == meaning) { "price" } else { meaning };
+        let is_chosen = columns.iter().any(|it| it.field == field && it.index == index);
+        let needed = NEEDS.iter().find(|it| it.0 == field).map(|it| it.1);
+        match needed.filter(|it| !has(it)) {
+            Some(needed) => errors.add(without_effect(meaning, &format!("a column for {needed}"))),
+            None if is_chosen || meaning == IGNORE => {}
+            None => errors.push(
+                "",
+                format!("the column mapping of {meaning} has no effect here; remove the rule"),
+            ),
+        }
+    }
+
+    if let Some(rule) = mapping.status_rule()
+        && !columns.iter().any(|it| it.field == "status" && obeys_mapping(it, mapping))
+    {
+        errors.add(without_effect(rule, "a column for status"));
+    }
+    errors.or(())
 }
 
 /// Returns true if a column repeats the number of its order's lines, which are then one ticket each.

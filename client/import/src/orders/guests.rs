@@ -5,13 +5,14 @@ use csv::StringRecord;
 
 use super::buyers::full_name;
 use super::validity::Form;
-use super::{Column, ORDER_TICKETS_MAX, SUMS, cells, columns};
+use super::{Column, ORDER_TICKETS_MAX, SUMS, TEXT_FIELDS, cells, columns};
 use crate::PlanErrors;
 use crate::cell::{corruption_reason, is_digits, is_scientific};
 use crate::mapping::{IGNORE, missing};
 use crate::status::{Status, is_no, is_yes};
 use crate::table::{Line, Mapping, Table, is_among, plain, shown};
 use crate::unread::Unread;
+use crate::values::Values;
 
 /// The names under which columns are mapped by hand.
 pub const FIELDS: &[&str] =
@@ -166,31 +167,42 @@ fn read_guest(line: &Line, columns: &[Column], mapping: &Mapping) -> Result<Gues
     Ok(Guest { name, email, quantity })
 }
 
-/// Warns of the first guest whose status is unknown, unless the column is empty for all guests.
+/// Warns of the guests whose status is unknown, unless the column is empty for all guests.
 fn status_warning(column: &Column, listed: &[(Line, Guest)], mapping: &Mapping) -> Option<String> {
     if listed.iter().all(|(line, _)| line.cell(column.index).is_empty()) {
         return None;
     }
-    let (line, _) = listed.iter().find(|(line, guest)| {
-        let word = line.cell(column.index);
-        let agrees = Form::of(column) == Form::Worded && is_yes(&word);
-        !agrees && status(&word, column, guest.quantity, mapping).is_none()
+    let unknown = describe_cells(column, listed, |word, guest| {
+        let agrees = Form::of(column) == Form::Worded && is_yes(word);
+        !agrees && status(word, column, guest.quantity, mapping).is_none()
     })?;
     Some(format!(
-        "{column} has no known status in line {}: '{}'. Such guests are listed; remove those who get no tickets.",
-        line.number,
-        shown(&line.cell(column.index))
+        "{column} has no known status, but {unknown}. Such guests are listed; remove those who get no tickets."
     ))
 }
 
-/// Warns of the first guest who has an entry in an unread column of plus-ones.
+/// Warns of the guests who have an entry in an unread column of plus-ones.
 fn plus_ones_warning(column: &Column, listed: &[(Line, Guest)]) -> Option<String> {
-    let (line, _) = listed.iter().find(|(line, _)| !is_no(&line.cell(column.index)))?;
+    let entries = describe_cells(column, listed, |cell, _| !is_no(cell))?;
     Some(format!(
-        "{column} is not read, but may say that a guest brings others: line {} has '{}'. Check the numbers of tickets.",
-        line.number,
-        shown(&line.cell(column.index))
+        "{column} is not read, but may say that a guest brings others: it has {entries}. Check the numbers of tickets."
     ))
+}
+
+/// Lists the values of the cells that `fit`, if there are any.
+fn describe_cells(
+    column: &Column,
+    listed: &[(Line, Guest)],
+    fits: impl Fn(&str, &Guest) -> bool,
+) -> Option<String> {
+    let mut values = Values::default();
+    for (line, guest) in listed {
+        let cell = line.cell(column.index);
+        if fits(&cell, guest) {
+            values.add(&cell, line.number);
+        }
+    }
+    Some(values.describe(|_| true)).filter(|text| !text.is_empty())
 }
 
 /// Returns a guest for each line. Fails if no line has headers that are understood.
@@ -199,6 +211,7 @@ pub fn read(text: &str, mapping: &Mapping) -> Result<GuestList, PlanErrors> {
     let headers = table.headers();
     let lines = Vec::from_iter(table.checked_lines().take(LINES_MAX).flatten());
     choose_counts(&mut columns, headers, &lines, mapping)?;
+    columns::check_rules(&columns, headers, mapping)?;
 
     let named = mapping.columns(headers)?;
     let is_unread = |&index: &usize| {
@@ -207,7 +220,8 @@ pub fn read(text: &str, mapping: &Mapping) -> Result<GuestList, PlanErrors> {
     let (unread_plus_ones, others): (Vec<usize>, Vec<usize>) = (0..headers.len())
         .filter(is_unread)
         .partition(|&index| is_plus_ones_header(&headers[index]));
-    let mut unread = Unread::new(others.into_iter());
+    let names = columns.iter().filter(|it| TEXT_FIELDS.contains(&it.field)).map(|it| it.index);
+    let mut unread = Unread::new(others.into_iter()).with_texts(names);
 
     let (mut listed, mut warnings) = (Vec::new(), Vec::new());
     if table.checked_lines().nth(LINES_MAX).is_some() {
@@ -287,9 +301,9 @@ mod tests {
 
     #[test]
     fn unknown_status_is_named_and_its_column_counts_as_read() {
-        for word in ["maybe", ""] {
+        for (word, quoted) in [("maybe", "'maybe'"), ("", "nothing")] {
             let text = format!("Name,Status\nInes,confirmed\nOle,{word}\n");
-            let cause = format!("Column B (Status) has no known status in line 3: '{word}'");
+            let cause = format!("Column B (Status) has no known status, but {quoted} in line 3");
             check(&text, &Mapping::default(), &["Ines 1", "Ole 1"], &[cause.as_str()]);
         }
         check("Name,Status\nInes,\n", &Mapping::default(), &["Ines 1"], &[]);

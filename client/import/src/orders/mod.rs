@@ -38,7 +38,7 @@ pub use self::columns::{Column, FIELDS};
 use self::places::Places;
 use self::target::Starts;
 pub use self::target::Target;
-use self::validity::Form;
+use self::validity::{Form, obeys_mapping};
 use crate::cell::cut;
 use crate::mapping::IGNORE;
 use crate::table::{Line, Mapping, Table, is_among, plain, shown};
@@ -64,6 +64,9 @@ const PARTS_OF_TOTAL: &str = "fee|fees|gebühr|tax|discount|rabatt";
 const PARTS_OF_DATE: &str = "date|termin|enddate|endtime|eventenddate|eventendtime|ende";
 /// Words in place of an order number on a report's line of sums.
 const SUMS: &str = "total|totals|grandtotal|sum|summe|summen|gesamt|gesamtsumme|insgesamt";
+/// Fields whose cells are taken whatever they say.
+const TEXT_FIELDS: [&str; 8] =
+    ["order", "reference", "barcode", "type", "name", "firstname", "lastname", "attendee"];
 /// Distinct values that a warning quotes.
 const QUOTED_MAX: usize = 5;
 
@@ -222,6 +225,10 @@ pub fn read_for(
     currency: &str,
     target: Option<&Target>,
 ) -> Result<OrderList, PlanErrors> {
+    if let Some(error) = target.and_then(|it| it.zone_error.as_ref()) {
+        return Err(PlanErrors::one("the event", error.to_string()));
+    }
+
     let found = Table::find(text, |headers| columns::find(FIELDS, headers, mapping, currency))?;
     read_table(found, mapping, map, Kind::Orders { currency, target })
 }
@@ -241,6 +248,7 @@ fn unread_columns(
     headers: &StringRecord,
     list: &OrderList,
     mapping: &Mapping,
+    map: &SeatMap,
     has_totals: bool,
 ) -> Result<Unread, PlanErrors> {
     let named = mapping.columns(headers)?;
@@ -251,7 +259,13 @@ fn unread_columns(
             && !named.contains(&(IGNORE, index))
             && list.columns.iter().all(|it| it.index != index)
     };
-    Ok(Unread::new((0..headers.len()).filter(is_unread)))
+    let texts = list.columns.iter().filter(|it| TEXT_FIELDS.contains(&it.field));
+    let unread =
+        Unread::new((0..headers.len()).filter(is_unread)).with_texts(texts.map(|it| it.index));
+
+    // Without sections, a seat is found by its row and number, also if the line means another part of the hall.
+    let lacks_sections = list.column("seat").is_some() && list.column("section").is_none();
+    Ok(if lacks_sections { unread.with_sections(map) } else { unread })
 }
 
 /// Reads orders and subscribers alike, so that both get every check and warning.
@@ -267,6 +281,7 @@ fn read_table<'a>(
     };
     let (headers, lines) = (table.headers(), || table.checked_lines().take(TICKETS_MAX).flatten());
     columns::confirm(&mut columns, headers, lines, target);
+    columns::check_rules(&columns, headers, mapping)?;
 
     let is_unused = |&(index, header): &(usize, &str)| {
         !header.is_empty() && columns.iter().all(|column| column.index != index)
@@ -288,11 +303,11 @@ fn read_table<'a>(
         partial: BTreeSet::new(),
     });
     let has_totals = amounts.as_ref().is_some_and(|it| it.basis.is_total());
-    let unread = unread_columns(headers, &list, mapping, has_totals)?;
+    let unread = unread_columns(headers, &list, mapping, map, has_totals)?;
 
     let statuses = list.columns.iter().filter(|it| it.field == "status");
     let mut reader = Reader {
-        statuses: statuses.map(|it| (it.index, Form::of(it))).collect(),
+        statuses: statuses.map(|it| (it.index, Form::of(it), obeys_mapping(it, mapping))).collect(),
         starts: Starts::of(&list, table.checked_lines().take(TICKETS_MAX).flatten(), target),
         unread,
         amounts,
@@ -344,8 +359,8 @@ struct Reader<'a> {
     starts: Starts,
     /// The first value in the column `event`.
     event_name: Option<String>,
-    /// The index of each status column.
-    statuses: Vec<(usize, Form)>,
+    /// The index of each status column, its form, and whether the mapping's words apply to it.
+    statuses: Vec<(usize, Form, bool)>,
     /// `None` if no column has prices.
     amounts: Option<Amounts<'a>>,
     fixed_price: Option<u64>,

@@ -6,6 +6,7 @@ use std::ops::Range;
 use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
+use rowlock_zones::UnknownZone;
 
 use super::{OrderList, Reader, Ticket};
 use crate::dates::{self, Habits, Order};
@@ -26,6 +27,8 @@ pub struct Target {
     start: DateTime,
     start_utc: DateTime,
     zone: Option<TimeZone>,
+    /// Set if the venue names a zone that can't be resolved. No file is read for such an event.
+    pub(super) zone_error: Option<UnknownZone>,
     /// The price of each category.
     prices: Vec<u64>,
     /// The times in which the event takes place, by the venue's clock.
@@ -45,12 +48,19 @@ fn last_day_of(period: &Range<DateTime>) -> Date {
 impl Target {
     /// `time_zone` is an IANA name, or empty. `prices` has one for each category of the seat map.
     pub fn new(name: &str, date_ms: u64, time_zone: &str, prices: &[u64]) -> Self {
-        let (start, zone) = (minute_at(date_ms), TimeZone::get(time_zone).ok());
+        let start = minute_at(date_ms);
+        let found = (!time_zone.is_empty()).then(|| rowlock_zones::find(time_zone)).transpose();
+        let (zone, zone_error) = match found {
+            Ok(zone) => (zone, None),
+            Err(error) => (None, Some(error)),
+        };
+
         Self {
             name: name.to_owned(),
             start: zone.as_ref().unwrap_or(&TimeZone::UTC).to_datetime(start),
             start_utc: TimeZone::UTC.to_datetime(start),
             zone,
+            zone_error,
             prices: prices.to_vec(),
             periods: Vec::new(),
         }

@@ -462,3 +462,76 @@ fn time_zone_in_a_header_gets_a_warning() {
     let text = "order,area,price,Start UTC\n1,Pit,1,2027-04-03 19:30\n";
     assert_eq!(outcome(text, "barcode=-,date=#4"), "1 warned:Start UTC");
 }
+
+#[test]
+fn mapping_without_effect_is_refused_by_every_reader() {
+    let text = "Order,Name,Area,Price,Barcode,Extra\n1,Ann,Pit,5,a,14:00\n";
+    for (rule, needs) in [
+        ("time=Extra", "date"),
+        ("city=Extra", "address"),
+        ("row=Extra", "seat"),
+        ("cancelledstatus=gone", "status"),
+    ] {
+        let error = read_mapped(text, rule).expect_err(rule).to_string();
+        assert!(error.contains(&format!("no effect without a column for {needs}")), "{error}");
+    }
+
+    let mapping = Mapping::parse("postcode=Extra", subscribers::FIELDS).unwrap();
+    subscribers::read(text, &mapping, &hall()).expect_err("no street");
+    let mapping = Mapping::parse("paidstatus=yes", FIELDS).unwrap();
+    guests::read(text, &mapping).expect_err("no status");
+}
+
+#[test]
+fn mapped_words_apply_to_a_mapped_column_of_any_header() {
+    let text = "order,area,price,Paid\n1,Pit,1,cash\n2,Pit,2,gone\n";
+    assert_eq!(outcome(text, "barcode=-,status=Paid,paidstatus=cash,cancelledstatus=gone"), "1");
+}
+
+/// Returns the warnings of a list that has a ticket for each of `cells`.
+fn warnings_of(header: &str, cells: &[&str]) -> String {
+    let lines = (1..).zip(cells).map(|(order, cell)| format!("{order},Pit,5,{cell}\n"));
+    let text = format!("Order,Area,Price,{header}\n{}", String::from_iter(lines));
+    read_mapped(&text, "barcode=-").unwrap().warnings.join("\n")
+}
+
+#[test]
+fn warning_of_an_unread_column_lists_its_values_with_their_lines() {
+    let warning =
+        warnings_of("review_status", &["approved", "declined", "invited", "approved", ""]);
+    let values = "'declined' in line 3, 'invited' in line 4, 'approved' in 2 lines (2, 5), nothing in line 6";
+    assert!(warning.contains(values), "{warning}");
+
+    let remarks = Vec::from_iter((0..300).map(|number| format!("remark {number}")));
+    let mut cells = Vec::from_iter(remarks.iter().map(String::as_str));
+    cells.push("refunded");
+    let warning = warnings_of("Remark", &cells);
+    assert!(warning.contains("it has 'refunded' in line 302"), "{warning}");
+}
+
+#[test]
+fn cancellation_in_a_cell_that_is_read_gets_a_warning() {
+    let warning = warnings_of("Name", &["Ann Ek", "Bo Berg STORNIERT"]);
+    assert!(warning.contains("'Bo Berg STORNIERT' in line 3"), "{warning}");
+}
+
+#[test]
+fn column_that_may_say_where_a_seat_is_gets_a_warning() {
+    for (header, cell, expected) in [
+        ("Level", "Upper", "5 warned:Level"),
+        ("Szint", "Gallery", "5 warned:Szint"),
+        ("Szint", "circle", "5 warned:Szint"),
+        ("Price level", "Adult", "5"),
+    ] {
+        let text = format!("Order,{header},Row,Seat,Price\n1,{cell},B,1,5\n");
+        assert_eq!(outcome(&text, "barcode=-,price=Price"), expected);
+    }
+}
+
+#[test]
+fn event_in_an_unknown_time_zone_gets_no_orders() {
+    let target = Target::new("Tosca", 0, "Atlantis/Centre", &[]);
+    let text = "Order,Area,Price,Barcode\n1,Pit,5,a\n";
+    let error = read_for(text, &Mapping::default(), &hall(), "EUR", Some(&target)).unwrap_err();
+    assert!(error.to_string().contains("unknown time zone"), "{error}");
+}

@@ -3,7 +3,7 @@
 use super::{Column, Reader};
 use crate::dates;
 use crate::status::{Status, is_no, is_yes};
-use crate::table::{Line, is_among, plain, shown};
+use crate::table::{Line, Mapping, is_among, plain, shown};
 
 /// Headers of columns with words such as `paid`.
 const WORDED: &str = "ticketstatus|status|orderstatus|bestellstatus|attendeestatus|teilnehmerstatus|paymentstatus|\
@@ -18,6 +18,12 @@ const ADD_ON: &str = "addontopositionid|zusatzproduktzuposition";
 
 pub(super) fn is_status_header(word: &str) -> bool {
     [WORDED, CANCELLED, VALID, PAID, ADD_ON].iter().any(|words| is_among(words, word))
+}
+
+/// True if rules such as `paidstatus=1` apply to a status column. In a guessed column `Cancelled`, that `1` would mean
+/// the opposite.
+pub(super) fn obeys_mapping(column: &Column, mapping: &Mapping) -> bool {
+    Form::of(column) == Form::Worded || (!column.is_inferred && mapping.names_column("status"))
 }
 
 /// Reads the words that only Rowlock's own table of subscriptions has.
@@ -69,9 +75,9 @@ impl Reader<'_> {
     /// Returns false, and counts the line, if any status column says that it is no valid ticket.
     pub(super) fn is_valid_ticket(&mut self, line: &Line) -> bool {
         let is_one_ticket = matches!(&*self.cell(line, "quantity"), "" | "1");
-        let read = |&(index, form): &(usize, Form)| {
+        let read = |&(index, form, is_mapped): &(usize, Form, bool)| {
             let cell = line.cell(index);
-            let mapped = self.mapping.status(&cell).filter(|_| form == Form::Worded);
+            let mapped = self.mapping.status(&cell).filter(|_| is_mapped);
             let exported = exported_status(&cell).filter(|_| self.has_subscribers);
             (index, form, mapped.or(exported).or_else(|| form.parse(&cell, is_one_ticket)))
         };

@@ -118,8 +118,12 @@ pub fn export(name: &str, map: &SeatMap) -> Result<Export, PlanErrors> {
     let plan = serde_json::to_string(&plan_of(name, map)?).map_err(wrong)?;
     let companion = of_map(map).map_err(wrong)?;
     let again = parse_with(&plan, Some(&Companion::parse(&companion)?))?.map;
-    if again != *map {
-        return Err(PlanErrors::one("", round_trip_error(map, &again)));
+
+    // A stored map may have seats out of order, which reading puts right.
+    let mut expected = map.clone();
+    super::sort_seats(&mut expected);
+    if again != expected {
+        return Err(PlanErrors::one("", round_trip_error(&expected, &again)));
     }
     Ok(Export { plan, companion, dropped: companion_only_parts(map) })
 }

@@ -31,8 +31,8 @@ use serde_ignored::Path;
 use super::companion::Companion;
 use super::units::{UNIT_MM, UNIT_WHOLE_MM};
 use super::{
-    Plan, PlanErrors, StatedSize, check_length, fit_map_to_contents, focus as seats_focus, labels,
-    to_mm,
+    Plan, PlanErrors, StatedSize, check_length, fit_map_to_contents, focus as seats_focus,
+    geometry, labels, to_mm,
 };
 use describe::Described;
 use focus::Sight;
@@ -185,6 +185,11 @@ impl Reading {
         {
             let what = "row_label and seat_label would give several seats one name; their numbers were taken";
             self.notes.push(what.to_owned());
+        }
+        let sorted = sort_seats(&mut self.map);
+        if sorted > 0 {
+            self.notes
+                .push(format!("{sorted} row(s) were put into the order of their seats' positions"));
         }
         if self.unclear_marks > 0 {
             self.notes.push(format!(
@@ -444,6 +449,22 @@ impl Reading {
             self.areas
         ));
     }
+}
+
+/// Puts the seats of each row into the order in which they stand, and returns how many rows that changed. An editor
+/// appends a new seat to its row, wherever it is drawn.
+fn sort_seats(map: &mut SeatMap) -> usize {
+    let rows = map.sections.iter_mut().flat_map(|section| &mut section.rows);
+    let mut changed = 0;
+    for row in rows.filter(|row| row.shape == Shape::Line) {
+        let points = Vec::from_iter(row.seats.iter().map(|seat| (seat.x_mm, seat.y_mm)));
+        let labels = row.seats.iter().map(|seat| seat.label.as_str());
+        if let Some(order) = geometry::seat_order(&points, labels) {
+            geometry::rearrange(&mut row.seats, &order);
+            changed += 1;
+        }
+    }
+    changed
 }
 
 /// Returns the descriptive labels of a row and its seats, or `None` if all are equal to the numbers.

@@ -257,3 +257,17 @@ fn exports_have_whole_sizes_as_the_format_wants() {
     // `export` itself compares the map with what both files say.
     assert!(export.companion.contains("300.7"), "{}", export.companion);
 }
+
+#[test]
+fn seats_of_a_row_follow_their_positions() {
+    let seats = [1, 10, 11, 2, 9]
+        .map(|it| seat(&format!("g{it}"), &it.to_string(), &(it * 25).to_string(), "A"));
+    let plan = parse_plan(&plan(&row("A", &seats))).expect("a good plan");
+    let labels = plan.map.seats().map(|(.., seat)| seat.label.as_str());
+    assert_eq!(Vec::from_iter(labels), ["1", "2", "9", "10", "11"]);
+    assert!(plan.notes.iter().any(|it| it.contains("order of their seats' positions")));
+
+    let mut stored = plan.map;
+    stored.sections[0].rows[0].seats.swap(0, 2);
+    export("Hall", &stored).expect("a map whose seats are out of order");
+}

@@ -4,7 +4,7 @@ use csv::StringRecord;
 use rowlock_proto::seat_map::TEXT_MAX;
 
 use crate::cell::shown;
-use crate::mapping::missing;
+use crate::mapping::{missing, without_effect};
 use crate::table::{Mapping, is_among, plain};
 use crate::{PlanErrors, dates};
 
@@ -89,6 +89,11 @@ impl Columns {
         let known = if is_start { "time|uhrzeit|zeit|heure" } else { TIME };
         let time = find("time", &[known])?.filter(|&time| time != date);
         let teams = find("home", &[HOME])?.zip(find("away", &[AWAY])?);
+        for (team, other) in [("home", "away"), ("away", "home")] {
+            if teams.is_none() && mapping.names_column(team) {
+                return Err(without_effect(team, &format!("a column for {other}")));
+            }
+        }
         let name = match (find("name", &[NAME])?, teams) {
             (Some(name), _) => Name::One(name),
             (None, Some((home, away))) => Name::Teams { home, away },

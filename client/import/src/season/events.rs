@@ -12,7 +12,7 @@ use sha2::{Digest as _, Sha256};
 use super::Options;
 use super::hall::{Hall, Pricing, columns_with_amounts};
 use super::lines::{Reading, Refusal};
-use super::unused::Unused;
+use super::unused::{Unused, check_takes_place, text_columns};
 use crate::cell::{is_formula_error, shown};
 use crate::mapping::missing;
 use crate::table::{Line, list, plain};
@@ -111,6 +111,7 @@ pub fn import(
     let categories_max = Cell::new(0);
     let mut first_lines = BTreeMap::new();
     let mut event = |line: &Line| {
+        check_takes_place(&reading, line)?;
         check_at_home(&reading, line, alias.as_deref().or(venue), &clubs)?;
         let (name, day, time) = reading.parse(line)?;
         let hall = reading.hall(line).into_owned();
@@ -149,7 +150,8 @@ pub fn import(
     let (mut events, mut left_out) = (Vec::new(), 0);
     let unknown = reading.columns.unknown.iter().copied();
     let is_harmless = |header: &str| mentions(header, HARMLESS) || mentions(header, SERIES);
-    let mut unread = Unread::new(unknown.filter(|&it| !is_harmless(reading.header(it))));
+    let mut unread = Unread::new(unknown.filter(|&it| !is_harmless(reading.header(it))))
+        .with_texts(text_columns(&reading));
     for line in reading.lines() {
         match (&line, &options.hall) {
             (Ok(line), Some(hall)) if names_another(&reading.hall(line), hall) => left_out += 1,

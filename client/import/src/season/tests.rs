@@ -229,3 +229,57 @@ fn header_with_another_time_zone_than_the_halls_gets_a_warning() {
         assert_eq!(notes.iter().any(|it| it.contains("time zone")), is_warned, "{header}");
     }
 }
+
+fn fixtures(lines: [&str; 3]) -> Import {
+    let lines = (1..).zip(lines).map(|(day, it)| format!("2027-05-0{day};15:00;9;{it}\n"));
+    let text = format!("Datum;Zeit;Preis;Heim;Gast;Ergebnis\n{}", String::from_iter(lines));
+    import_with(&text, &Options::new("EUR")).expect("a table")
+}
+
+#[test]
+fn called_off_game_or_bye_is_refused_in_any_cell() {
+    for (line, column) in [
+        ("Eulen;Füchse;Abgesetzt", "Ergebnis"),
+        ("Eulen;Füchse;afgelast", "Ergebnis"),
+        ("Eulen;spielfrei;", "Gast"),
+        ("BYE;Eulen;", "Heim"),
+        ("Eulen;Füchse (verlegt);", "Gast"),
+    ] {
+        let events = fixtures(["Eulen;Bären;", line, "Eulen;Wale;"]).events;
+        let refused = events.iter().filter_map(|it| it.as_ref().err()?.column.as_deref());
+        assert_eq!(Vec::from_iter(refused), [column], "{line}");
+    }
+
+    for (name, is_event, is_noted) in [
+        ("CANCELLED: Hamlet", false, false),
+        ("Owls vs Bye", false, false),
+        ("Hamlet is postponed", true, true),
+        ("Bye-Bye Birdie", true, false),
+    ] {
+        let text = format!("Date,Time,Name,Price\n2027-05-01,19:30,{name},20\n");
+        let import = import_with(&text, &Options::new("EUR")).expect("a table");
+        assert_eq!(
+            (import.events[0].is_ok(), !import.notes.is_empty()),
+            (is_event, is_noted),
+            "{name}"
+        );
+    }
+}
+
+#[test]
+fn value_in_an_otherwise_empty_column_is_named_in_any_language() {
+    for blank in ["", "-:-"] {
+        let played = |guest: &str| format!("Eulen;{guest};{blank}");
+        let notes = fixtures([&played("Bären"), "Eulen;Füchse;elmarad", &played("Wale")]).notes;
+        assert!(notes.iter().any(|it| it.contains("'elmarad' in line 3")), "{notes:?}");
+    }
+}
+
+#[test]
+fn mapping_of_one_team_is_refused() {
+    let mut options = Options::new("EUR");
+    options.columns = parse_columns("home=Club").expect("a mapping");
+    let text = "Date,Time,Name,Club,Price\n2027-05-01,19:30,Gala,Owls,20\n";
+    let error = import_with(text, &options).expect_err("no away team").to_string();
+    assert!(error.contains("home has no effect without a column for away"), "{error}");
+}

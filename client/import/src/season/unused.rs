@@ -1,10 +1,12 @@
-//! Refuses a line that an unused column contradicts, such as a price in another currency or a cancelled game.
+//! Refuses a line that contradicts its import, such as a price in another currency or a cancelled game.
 
 use jiff::tz::TimeZone;
 
+use super::columns::Name;
 use super::events::Event;
 use super::lines::{Reading, Refusal};
 use crate::cell::shown;
+use crate::status::is_no_event;
 use crate::table::{Line, is_among, plain};
 use crate::{dates, money};
 
@@ -13,19 +15,15 @@ enum Topic {
     Currency,
     HalfOfDay,
     Zone,
-    Status,
     Side,
 }
 
-const HEADERS: [(&str, Topic); 5] = [
+const HEADERS: [(&str, Topic); 4] = [
     ("currency|währung|waehrung|devise|moneda|valuta", Topic::Currency),
     ("ampm", Topic::HalfOfDay),
     ("timezone|tz|zeitzone", Topic::Zone),
-    ("status|state|eventstatus|gamestatus|matchstatus", Topic::Status),
     ("ha|homeaway|homeoraway|heimauswärts", Topic::Side),
 ];
-const CALLED_OFF: &str =
-    "cancelled|canceled|postponed|calledoff|abgesagt|entfällt|annulé|cancelado|annullato";
 const AWAY: &str = "a|away|auswärts";
 
 /// The columns without a meaning that can contradict their line.
@@ -61,9 +59,6 @@ impl Unused {
                 Topic::Zone if is_another_clock(&cell, event) => {
                     "is not the venue's time zone; write the local time".to_owned()
                 }
-                Topic::Status if is_among(CALLED_OFF, &word) => {
-                    "says that the event does not take place then; remove the line".to_owned()
-                }
                 Topic::Side if is_among(AWAY, &word) => {
                     "marks an away game; remove the line".to_owned()
                 }
@@ -77,11 +72,51 @@ impl Unused {
     }
 }
 
+/// Refuses a line that is called off or a bye. Any cell may say so: a result, a remark, a team or a part of the name.
+pub(super) fn check_takes_place(reading: &Reading<'_>, line: &Line) -> Result<(), Refusal> {
+    let fault = "says that the event does not take place then; remove the line";
+    let columns = &reading.columns;
+    if let Some(&column) = columns.unknown.iter().find(|&&it| is_no_event(&line.cell(it))) {
+        let (cell, header) = (line.cell(column), shown(reading.header(column)));
+        let reason = format!("'{}' {fault}, or use the columns ignore={header}", shown(&cell));
+        return Err(reading.refuse(line, column, reason));
+    }
+
+    for column in text_columns(reading) {
+        let cell = line.cell(column);
+        if parts(&cell).any(is_no_event) {
+            let reason = format!("'{}' {fault}. If it does, change the cell", shown(&cell));
+            return Err(reading.refuse(line, column, reason));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the columns of the name, the teams and the hall.
+pub(super) fn text_columns(reading: &Reading<'_>) -> impl Iterator<Item = usize> {
+    let columns = &reading.columns;
+    let name = match columns.name {
+        Name::One(column) => Some(column),
+        Name::Teams { .. } => None,
+    };
+    let (home, away) = columns.teams.unzip();
+    [name, home, away, columns.hall].into_iter().flatten()
+}
+
+/// Splits a name such as `Hamlet (cancelled)` or `Owls vs Bye`. A title such as `Bye-Bye, Love` stays whole.
+fn parts(name: &str) -> impl Iterator<Item = &str> {
+    let mut parts = Vec::from_iter(name.split(['(', ')', '[', ']', ':', '*', '/', '|', '–', '—']));
+    for separator in [" - ", " vs ", " vs. ", " v "] {
+        parts = parts.into_iter().flat_map(|part| part.split(separator)).collect();
+    }
+    parts.into_iter()
+}
+
 /// Abbreviations such as `EST` are not compared, because people use them in summer too.
 fn is_another_clock(name: &str, event: &Event) -> bool {
     let zone = match name {
         "UTC" | "GMT" | "Z" => Some(TimeZone::UTC),
-        name if name.contains('/') => TimeZone::get(name).ok(),
+        name if name.contains('/') => rowlock_zones::find(name).ok(),
         _ => None,
     };
     zone.is_some_and(|zone| dates::to_instant(event.day, event.time, &zone) != Ok(event.begins))

@@ -395,3 +395,11 @@ functions! { Client:
     async restore_seats(it: &Client, preview: &plan_changes::PlanPreview, user: UserId) -> Result<(), Error>;
     async seat_history(it: &Client, event: EventId, seats: &[u32], after_seq: u32) -> Answer<seat_history::SeatHistory>;
 }
+
+functions! { plan:
+    fn longest_row(map: &seat_map::SeatMap) -> Option<String>;
+}
+
+functions! { plan::csv::ColumnRules:
+    fn set_category_rule(it: &mut plan::csv::ColumnRules, rule: plan::csv::CategoryRule) -> Result<(), String>;
+}

@@ -99,7 +99,7 @@ fn read(
 ) -> Result<Concert, String> {
     let place = place::find(&concert.location);
     let zone = match place.zone {
-        Some(zone) => TimeZone::get(zone).map_err(|error| error.to_string())?,
+        Some(zone) => rowlock_client::zones::find(zone).map_err(|error| error.to_string())?,
         None => calendar.fallback_zone.clone().ok_or_else(|| {
             format!("no time zone is known for '{}': set one with --time-zone", concert.location)
         })?,

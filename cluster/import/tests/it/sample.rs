@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use jiff::civil::Weekday;
-use jiff::tz::TimeZone;
 use rowlock_client::plan::companion::Companion;
 use rowlock_client::plan::pretix;
 use rowlock_cluster_import::hall;
@@ -76,7 +75,7 @@ fn every_shipped_plan_is_the_same_map_after_its_export() {
 
 #[test]
 fn concerts_keep_their_weekday_and_hour() {
-    let zone = TimeZone::get("America/New_York").expect("a zone");
+    let zone = rowlock_client::zones::find("America/New_York").expect("a zone");
     let sample = sample("2026-11-24T21:00:00Z");
     let first = sample.events.iter().map(|event| event.spec.date_ms).min().expect("events");
     let first = Timestamp::from_millisecond(first.cast_signed()).expect("a time");

@@ -6,6 +6,7 @@ use rowlock_cluster_admin::diagnosis::printable;
 use rowlock_cluster_admin::lost_sales::{List, Purchase, amount};
 use rowlock_cluster_backup::time::from_ms;
 use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::hall_clock::HallClock;
 use rowlock_cluster_base::table::{or_dash, row, table};
 use serde_json::{Value, json};
 
@@ -129,7 +130,7 @@ fn fields(sale: &LostSale, purchase: &Purchase) -> Value {
 fn text(list: &List, purchases: &[Purchase]) -> String {
     let rows = list.sales.iter().zip(purchases).map(|(it, Purchase { event, places })| {
         let event = event.as_ref().map(|event| {
-            let start = from_ms(event.spec.date_ms).strftime("%F %R UTC");
+            let start = HallClock::of(&event.spec).format(event.spec.date_ms, "%F %R %Z");
             printable(&format!("{}, {start}", event.spec.name))
         });
         let seats = (!places.is_empty()).then(|| printable(&places.join("; ")));

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::io::Write as _;
 use std::sync::LazyLock;
 
-use jiff::tz::TimeZone;
 use rowlock_client::plan::dates::{self, Order};
 use rowlock_client::plan::orders::{self, OrderList, guests, subscribers};
 use rowlock_client::plan::season::{self, Hall, Options};
@@ -149,7 +148,7 @@ pub(super) fn schedules() -> Vec<Vec<u8>> {
 pub(super) fn schedule(input: &[u8]) -> Checked {
     let Ok(table) = std::str::from_utf8(input) else { return Ok(false) };
     // Its clocks skip one hour of the year, and repeat another.
-    let zone = TimeZone::get("Europe/Berlin").map_err(|error| error.to_string())?;
+    let zone = rowlock_client::zones::find("Europe/Berlin").map_err(|error| error.to_string())?;
     let hall = Hall::new(&HALL, zone);
     Ok(season::import(table, &Options::new(CURRENCY), |_| Ok(hall.clone())).is_ok())
 }

@@ -22,6 +22,6 @@ fn places_are_found_by_state_or_country() {
 fn every_zone_is_one_that_is_known() {
     let zones = STATES.iter().map(|row| row.1).chain(COUNTRIES.iter().map(|row| row.2));
     for zone in zones {
-        jiff::tz::TimeZone::get(zone).expect(zone);
+        rowlock_client::zones::find(zone).expect(zone);
     }
 }
