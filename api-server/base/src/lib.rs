@@ -23,3 +23,4 @@ pub mod ticket_days;
 pub mod time;
 pub mod trace;
 pub mod words;
+pub mod zone_table;

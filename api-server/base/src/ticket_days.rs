@@ -165,8 +165,13 @@ pub fn remove_expired_types(terms: &mut EventTerms, now_ms: u64) {
 /// zone. They move by as many calendar days as the event, and keep their local hours. `None` if one would be out of
 /// range.
 pub fn move_days(days: Vec<Day>, from: (u64, &str), to: (u64, &str)) -> Option<Vec<DayMove>> {
-    let (old_date, was_night) = time::date_and_is_night(from.0, from.1);
-    let (new_date, is_night) = time::date_and_is_night(to.0, to.1);
+    // Such an event needs no clock, so it can also leave a zone that is unknown.
+    if days.is_empty() {
+        return Some(Vec::new());
+    }
+
+    let (old_date, was_night) = time::date_and_is_night(from.0, from.1)?;
+    let (new_date, is_night) = time::date_and_is_night(to.0, to.1)?;
     // A start in the night belongs to the day before, so that a party that is put off past midnight keeps its day. The
     // exception is an organiser who has dated the days by the calendar, for example with a start at midnight.
     let is_by_calendar = was_night && !days.iter().any(|&day| contains(day, from.0));

@@ -1,5 +1,8 @@
 //! Parsing and formatting of times: Unix milliseconds internally, RFC 3339 in UTC in the API, and for people the
 //! venue's local time in their language.
+//!
+//! The cluster stores any name as a time zone, so one may be unknown to this release. No other zone stands in for it:
+//! texts name the fault, and calculations return `None`.
 
 use std::fmt::Write as _;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -9,6 +12,7 @@ use jiff::civil::{Date, DateTime};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, ZonedDateTime};
 use rowlock_client::Position;
+use rowlock_client::zones::{self, UnknownZone};
 
 use crate::i18n::Language;
 
@@ -53,12 +57,20 @@ pub fn rfc3339(ms: u64) -> String {
 
 /// Returns the IANA spelling of a time zone's name; `None` if there is no such zone.
 pub fn canonical_zone(name: &str) -> Option<String> {
-    TimeZone::get(name).ok()?.iana_name().map(str::to_owned)
+    zones::find(name).ok()?.iana_name().map(str::to_owned)
 }
 
-/// Converts `ms` to the time zone `zone`, or to UTC if that name is empty or unknown to this machine.
-fn to_zoned_time(ms: u64, zone: &str) -> ZonedDateTime {
-    timestamp(ms).to_zoned_datetime(TimeZone::get(zone).unwrap_or(TimeZone::UTC))
+/// Converts `ms` to the time zone of a venue, whose name is empty for UTC.
+fn to_zoned_time(ms: u64, zone: &str) -> Result<ZonedDateTime, UnknownZone> {
+    Ok(timestamp(ms).to_zoned_datetime(zones::of_venue(zone)?))
+}
+
+/// Formats a time by the clocks of `zone`. If that is unknown, the text has the instant and says so.
+fn format_local(ms: u64, zone: &str, format: impl FnOnce(&ZonedDateTime) -> String) -> String {
+    match to_zoned_time(ms, zone) {
+        Ok(local) => format(&local),
+        Err(_) => format!("{} (unknown time zone {zone})", timestamp(ms)),
+    }
 }
 
 /// Returns the name of a time zone as clients see it.
@@ -68,7 +80,10 @@ pub fn zone_name(zone: &str) -> String {
 
 /// Formats a time in the current language.
 fn format_localised(ms: u64, zone: &str, english: &str, german: &str) -> String {
-    let local = to_zoned_time(ms, zone);
+    format_local(ms, zone, |local| localise(local, english, german))
+}
+
+fn localise(local: &ZonedDateTime, english: &str, german: &str) -> String {
     if Language::current() == Language::English {
         return local.strftime(english).to_string();
     }
@@ -121,9 +136,24 @@ pub fn display_date(ms: u64, zone: &str) -> String {
     format_localised(ms, zone, "%-d %B %Y", "%-d. %B %Y")
 }
 
-/// Formats a time as RFC 3339 with the offset of `zone`: `2026-11-24T19:30:00+01:00`.
+/// Formats a time as RFC 3339 with the offset of `zone`: `2026-11-24T19:30:00+01:00`. For an unknown zone the offset is
+/// `-00:00`, which has that meaning in RFC 3339.
 pub fn local_rfc3339(ms: u64, zone: &str) -> String {
-    to_zoned_time(ms, zone).strftime("%Y-%m-%dT%H:%M:%S%:z").to_string()
+    match to_zoned_time(ms, zone) {
+        Ok(local) => local.strftime("%Y-%m-%dT%H:%M:%S%:z").to_string(),
+        Err(_) => timestamp(ms).strftime("%Y-%m-%dT%H:%M:%S-00:00").to_string(),
+    }
+}
+
+/// Formats a time for a table that staff download. It is [`rfc3339`] with the offset of `zone`, so people read the
+/// hall's time and programs get the same instant.
+pub fn exported(ms: u64, zone: &str) -> String {
+    if zone.is_empty() {
+        return rfc3339(ms);
+    }
+    format_local(ms, zone, |local| {
+        local.timestamp().display_with_offset(local.offset()).to_string()
+    })
 }
 
 /// Formats only the day and month: `24 Nov`.
@@ -134,7 +164,8 @@ pub fn short_day(ms: u64, zone: &str) -> String {
 /// Formats the days from one time to another: `24 Nov – 3 Dec 2026`.
 pub fn display_days(first_ms: u64, last_ms: u64, zone: &str) -> String {
     let with_year = |ms| format_localised(ms, zone, "%-d %b %Y", "%-d. %b %Y");
-    let [first, last] = [first_ms, last_ms].map(|ms| to_zoned_time(ms, zone).date());
+    let [first, last] = [first_ms, last_ms].map(|ms| to_zoned_time(ms, zone).map(|it| it.date()));
+    let (Ok(first), Ok(last)) = (first, last) else { return with_year(first_ms) };
     if first == last {
         return with_year(first_ms);
     }
@@ -145,7 +176,7 @@ pub fn display_days(first_ms: u64, last_ms: u64, zone: &str) -> String {
 
 /// Formats the time on the clocks of `zone`: `19:30`.
 pub fn clock(ms: u64, zone: &str) -> String {
-    to_zoned_time(ms, zone).strftime("%H:%M").to_string()
+    format_local(ms, zone, |local| local.strftime("%H:%M").to_string())
 }
 
 /// Weekday, day and month, as a calendar shows them: `Tue`, `24`, `Nov`.
@@ -155,14 +186,14 @@ pub fn calendar_parts(ms: u64, zone: &str) -> [String; 3] {
 
 /// Returns the day in a time zone: `2026-11-24`.
 pub fn day(ms: u64, zone: &str) -> String {
-    to_zoned_time(ms, zone).date().to_string()
+    format_local(ms, zone, |local| local.date().to_string())
 }
 
 /// Returns when a day ticket starts and stops being valid: from 06:00 on `day` to 06:00 the next morning, since events
 /// run past midnight. `None` if `day` is not a date.
 pub fn admission_window(day: &str, zone: &str) -> Option<(u64, u64)> {
     let day: Date = day.parse().ok().filter(|_| is_day(day))?;
-    let zone = TimeZone::get(zone).unwrap_or(TimeZone::UTC);
+    let zone = zones::of_venue(zone).ok()?;
     let opens = |day: Date| {
         let at = day.at(ADMISSION_HOUR, 0, 0, 0).to_zoned_datetime(zone.clone()).ok()?;
         u64::try_from(at.timestamp().as_millisecond()).ok()
@@ -171,37 +202,38 @@ pub fn admission_window(day: &str, zone: &str) -> Option<(u64, u64)> {
 }
 
 /// Returns the local date of a time, and whether the time is in the night that day tickets count to the date before.
-pub(crate) fn date_and_is_night(ms: u64, zone: &str) -> (Date, bool) {
-    let local = to_zoned_time(ms, zone);
-    (local.date(), local.hour() < ADMISSION_HOUR)
+pub(crate) fn date_and_is_night(ms: u64, zone: &str) -> Option<(Date, bool)> {
+    let local = to_zoned_time(ms, zone).ok()?;
+    Some((local.date(), local.hour() < ADMISSION_HOUR))
 }
 
 /// Returns the time at which clocks in `new_zone` show what those in `zone` show at `ms`, plus `by`. `None` if that is
 /// out of range.
 pub(crate) fn shift_local(ms: u64, zone: &str, by: SignedDuration, new_zone: &str) -> Option<u64> {
-    let shown = to_zoned_time(ms, zone).datetime().checked_add(by).ok()?;
-    let at = shown.to_zoned_datetime(TimeZone::get(new_zone).unwrap_or(TimeZone::UTC)).ok()?;
+    let shown = to_zoned_time(ms, zone).ok()?.datetime().checked_add(by).ok()?;
+    let at = shown.to_zoned_datetime(zones::of_venue(new_zone).ok()?).ok()?;
     u64::try_from(at.timestamp().as_millisecond()).ok()
 }
 
 /// Moves a time as far as the clocks in `zone` show between the two times of `moved`. So "18:00 on the day before" stays
 /// that across a change of daylight saving time. `None` if the result is out of range.
 pub fn shift_like(ms: u64, moved: (u64, u64), zone: &str) -> Option<u64> {
-    let shown = |ms| to_zoned_time(ms, zone).datetime();
-    shift_local(ms, zone, shown(moved.1).duration_since(shown(moved.0)), zone)
+    let shown = |ms| to_zoned_time(ms, zone).ok().map(|it| it.datetime());
+    shift_local(ms, zone, shown(moved.1)?.duration_since(shown(moved.0)?), zone)
 }
 
 /// Parses a time without an offset, such as `2027-03-27T19:30`, by the clocks in `zone`. `None` if they skip it. Of a
 /// time that they show twice, the first counts.
 pub fn parse_local(text: &str, zone: &str) -> Option<u64> {
     let shown: DateTime = text.parse().ok().filter(|_| !is_day(text))?;
-    let at = shown.to_zoned_datetime(TimeZone::get(zone).unwrap_or(TimeZone::UTC)).ok()?;
+    let at = shown.to_zoned_datetime(zones::of_venue(zone).ok()?).ok()?;
     u64::try_from(at.timestamp().as_millisecond()).ok().filter(|_| at.datetime() == shown)
 }
 
-/// Returns the UTC offset of `zone` at the time `ms`, in minutes.
+/// Returns the UTC offset of `zone` at the time `ms`, in minutes. It is 0 for an unknown zone, whose events searches
+/// must still find, so don't use it for a time that is shown or stored.
 pub fn utc_offset_min(ms: u64, zone: &str) -> i32 {
-    if zone.is_empty() { 0 } else { to_zoned_time(ms, zone).offset().seconds() / 60 }
+    to_zoned_time(ms, zone).map_or(0, |local| local.offset().seconds() / 60)
 }
 
 fn timestamp(ms: u64) -> Timestamp {
@@ -269,6 +301,18 @@ mod tests {
     }
 
     #[test]
+    fn unknown_zone_is_not_taken_for_utc() {
+        let zone = "Atlantis/Centre";
+        for text in [display(DAY_MS, zone), clock(DAY_MS, zone), day(DAY_MS, zone)] {
+            assert_eq!(text, "1970-01-02T00:00:00Z (unknown time zone Atlantis/Centre)");
+        }
+        assert_eq!(local_rfc3339(DAY_MS, zone), "1970-01-02T00:00:00-00:00");
+        assert_eq!(admission_window("2027-03-27", zone), None);
+        assert_eq!(parse_local("2027-03-27T19:30", zone), None);
+        assert_eq!(shift_like(DAY_MS, (0, DAY_MS), zone), None);
+    }
+
+    #[test]
     fn times_are_displayed_in_the_venue_time_zone() {
         let summer_ms = parse("2027-06-15T17:00:00Z").unwrap();
         assert_eq!(display(summer_ms, "Europe/Stockholm"), "Tue 15 Jun 2027, 19:00 CEST");
@@ -286,7 +330,7 @@ mod tests {
         );
         assert_eq!(utc_offset_min(winter_ms, "America/New_York"), -5 * 60);
         assert_eq!(utc_offset_min(winter_ms, "Asia/Kathmandu"), 5 * 60 + 45);
-        assert_eq!(display(winter_ms, "Atlantis/Centre"), "Fri 8 Jan 2027, 00:30 UTC");
+        assert_eq!(exported(winter_ms + 5, "America/New_York"), "2027-01-07T19:30:00.005-05:00");
         assert_eq!(canonical_zone("europe/berlin").as_deref(), Some("Europe/Berlin"));
         Language::German.sync_scope(|| {
             assert_eq!(display(summer_ms, "Europe/Berlin"), "Di, 15. Juni 2027, 19:00 Uhr");

@@ -18,6 +18,7 @@ use std::sync::{Arc, LazyLock, OnceLock};
 
 use api_app::app::Call;
 use api_base::problem::Problem;
+use api_base::zone_table;
 use api_http::audience::Anyone;
 use api_http::cache::{self, CachePolicy};
 use api_http::route::Route;
@@ -40,6 +41,10 @@ const EMBED: &str = "embed/embed.js";
 /// Prefix of scripts and styles in a page.
 const LINK: &str = "\"/web/";
 const VERSION_CHARS: usize = 16;
+/// This file is not in `web/`. It is computed from the rules that are compiled in.
+const ZONES: &str = "shared/time-zones.json";
+
+static ZONES_FILE: LazyLock<File> = LazyLock::new(|| File::new(ZONES, zone_table::json().into()));
 
 /// Content security policy: everything except event images comes from this server, and inline
 /// scripts can't run.
@@ -90,7 +95,8 @@ impl Site {
     /// Builds the site from `files`, which must be sorted by name, so that all servers with the
     /// same files compute the same version.
     fn new(files: Vec<(String, Bytes)>) -> Self {
-        let mut hash = Sha256::new();
+        // A release may change nothing but the rules of time zones, which browsers cache with the files.
+        let mut hash = Sha256::new_with_prefix(env!("CARGO_PKG_VERSION"));
         for (name, bytes) in &files {
             hash.update(name);
             hash.update((bytes.len() as u64).to_be_bytes());
@@ -243,7 +249,8 @@ fn unversioned_file_response(request: &HeaderMap, name: &str) -> Result<Response
 }
 
 fn file_response(site: &Site, request: &HeaderMap, name: &str, keep: CachePolicy) -> Response {
-    let Some(file) = site.files.get(name) else { return Problem::page_not_found().into_response() };
+    let file = if name == ZONES { Some(&*ZONES_FILE) } else { site.files.get(name) };
+    let Some(file) = file else { return Problem::page_not_found().into_response() };
 
     let is_gzipped = gzip::is_accepted(request) && gzip::is_compressible(file.kind);
     let body = if is_gzipped { file.gzipped() } else { file.bytes.clone() };

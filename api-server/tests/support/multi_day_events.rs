@@ -1,6 +1,5 @@
 //! A festival of two days.
 
-use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan as _};
 use serde_json::{Value, json};
 
@@ -29,7 +28,7 @@ impl Festival {
 
     pub(crate) async fn days(&self, places: u32) -> Value {
         let event = http!(self.server, anyone GET ("/events/{}", self.event));
-        let zone = TimeZone::get(event.text_at("/timeZone")).unwrap();
+        let zone = rowlock_client::zones::find(event.text_at("/timeZone")).unwrap();
         let now = i64::try_from(self.server.cluster.clock_ms()).unwrap();
         let now = Timestamp::from_millisecond(now).unwrap().to_zoned_datetime(zone).datetime();
         // A night belongs to the day before.

@@ -1,5 +1,6 @@
-//! Moving an event at the desk, in a browser.
+//! The times of an event at the desk, in a browser.
 
+use api_base::time;
 use serde_json::json;
 
 use crate::browser::{self, Screen};
@@ -40,4 +41,39 @@ async fn exchange_at_desk_keeps_the_ticket_type(show: &Show, page: &mut browser:
     page.click("Choose from a list").await;
     page.run("document.querySelector('.seat-list button:enabled').click()").await;
     assert_eq!(page.run("document.querySelector('.stays select').value").await, "Day 2");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn desk_shows_the_halls_clock_whatever_the_browser_knows() {
+    let show = Show::new().await;
+    http!(show.server, "organiser" POST "/shifts" {"currency": "USD", "cashFloat": 0} => 201);
+    let mut page = browser::Browser::at_desk(&show.server, Screen::Desktop).await;
+    page.call("Emulation.setTimezoneOverride", json!({"timezoneId": "Pacific/Auckland"})).await;
+    page.see("Events").await;
+
+    // Every format that would ask the browser about a zone fails from here on.
+    let only_utc = "{ const Own = Intl.DateTimeFormat; Intl.DateTimeFormat = function (locale, options) { \
+        if (options?.timeZone !== 'UTC') throw new Error('asked the browser'); return new Own(locale, options); }; 0 }";
+    page.run(only_utc).await;
+    for (path, words) in [("shifts", "Since "), ("reports", "Europe/Stockholm"), ("events", "2099")]
+    {
+        page.run(&format!("location.hash = '#/{path}'")).await;
+        page.see(words).await;
+    }
+
+    // Browsers' databases disagree about the first two zones.
+    let module = "import(document.querySelector('link[href$=\"format.js\"]').href)";
+    for zone in ["America/Vancouver", "Africa/Casablanca", "Australia/Lord_Howe", "Europe/Dublin"] {
+        for instant in ["2027-02-21T02:30:00Z", "2027-07-21T02:30:00Z", "2140-03-30T12:00:00Z"] {
+            let on_ticket = time::local_rfc3339(time::parse(instant).unwrap(), zone);
+            let there_and_back = format!(
+                "{module}.then((it) => [it.local('{instant}', '{zone}'), it.moment('{on_ticket}', '{zone}')])"
+            );
+            assert_eq!(
+                page.run(&there_and_back).await,
+                json!([on_ticket[..16], instant]),
+                "{zone}"
+            );
+        }
+    }
 }

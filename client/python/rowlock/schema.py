@@ -967,6 +967,8 @@ class Venue(TypedDict):
     latitude: NotRequired[float | None]
     longitude: NotRequired[float | None]
     name: str
+    notes: NotRequired[list[str] | None]
+    """Only when the venue is created: what was left out of its plan or assumed, such as the order of a row."""
     organisationId: NotRequired[str | None]
     seatMapHash: str
     """Identifies the seating plan. Send it as `basedOn` when you change the plan."""

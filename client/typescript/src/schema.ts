@@ -1553,6 +1553,8 @@ export interface components {
             /** Format: double */
             longitude?: number | null;
             name: string;
+            /** @description Only when the venue is created: what was left out of its plan or assumed, such as the order of a row. */
+            notes?: string[] | null;
             organisationId?: string | null;
             /** @description Identifies the seating plan. Send it as `basedOn` when you change the plan. */
             seatMapHash: string;

@@ -13,6 +13,7 @@ use rowlock_proto::ErrorCode;
 
 use crate::access::{self, Permission};
 use crate::app::{App, Call, Unchecked};
+use crate::money::treasury::events;
 
 /// Seller id for the shifts of events that belong to no organisation.
 const NO_ORGANISATION: OrganisationId = OrganisationId(0);
@@ -130,4 +131,14 @@ pub async fn list(
     let is_open = all.iter().any(|shift| shift.end.is_none());
     let now = if is_open { app.inventory.tills(seller).await? } else { Tills::new() };
     Ok(all.into_iter().map(|shift| Balance::of(shift, &now)).collect())
+}
+
+/// Returns the time zone of an organisation's shifts. It is that of its reports, so that their days agree.
+pub async fn time_zone(
+    call: &Call<Unchecked>,
+    organisation: Option<&str>,
+) -> Result<String, Problem> {
+    let Call { app, caller, .. } = &call.to_check();
+    let owner = access::authorise_organisation(app, caller, Permission::Sell, organisation).await?;
+    Ok(events::usual_time_zone(&events::of_all_shards(app, owner).await?))
 }

@@ -124,7 +124,8 @@ pub struct CreationOptions {
 
 #[derive(Debug)]
 pub enum Creation {
-    Created(Box<Answered<VenueEntry>>),
+    /// The venue, and the notes on its plan.
+    Created(Box<Answered<VenueEntry>>, Vec<String>),
     DryRun(Box<ParsedPlan>),
 }
 
@@ -197,7 +198,7 @@ pub async fn create(
         }
         Err(error) => return Err(error.into()),
     };
-    Ok(Creation::Created(Box::new(created)))
+    Ok(Creation::Created(Box::new(created), read.notes))
 }
 
 #[derive(Debug, Deserialize, ToSchema)]

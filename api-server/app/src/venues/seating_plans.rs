@@ -76,7 +76,8 @@ impl Source {
         }
         if let Some(rule) = self.category_by.as_deref().filter(|it| !it.is_empty()) {
             fields::check_text("categoryBy", rule, MAPPING_BYTES_MAX)?;
-            rules.mapping.categories = rule.parse().map_err(|error| wrong("categoryBy", error))?;
+            let rule = rule.parse().map_err(|error| wrong("categoryBy", error))?;
+            rules.set_category_rule(rule).map_err(|reason| Problem::field("categoryBy", reason))?;
         }
         Ok(rules)
     }

@@ -118,6 +118,9 @@ struct ShiftsView {
     shifts: Vec<ShiftView>,
     /// Totals of the closed shifts in `shifts`, by clerk and currency.
     clerks: Vec<ClerkView>,
+    /// The time zone of most of the organisation's events. The CSV has its offsets.
+    #[serde(rename = "timeZone")]
+    time_zone: String,
 }
 
 impl ShiftView {
@@ -146,11 +149,13 @@ impl ShiftView {
         }
     }
 
-    fn csv_cells(&self, csv: Csv) -> Vec<String> {
+    fn csv_cells(&self, csv: Csv, time_zone: &str) -> Vec<String> {
         let text = |text: &Option<String>| csv.text(text.as_deref().unwrap_or(""));
         let mut cells = vec![csv.text(&self.clerk.user_id), text(&self.clerk.name)];
-        let closed = self.closed_at.clone().unwrap_or_default();
-        cells.extend([self.opened_at.clone(), closed, self.currency.clone()]);
+        let local = |at: &str| time::parse(at).map(|ms| time::exported(ms, time_zone));
+        let times = [local(&self.opened_at), self.closed_at.as_deref().and_then(local)];
+        cells.extend(times.map(Option::unwrap_or_default));
+        cells.push(self.currency.clone());
         cells.push(self.sales.to_string());
         let sums = [&self.cash_float, &self.cash, &self.card, &self.invoice, &self.cash_refunds];
         let sums = sums.into_iter().chain([&self.other_refunds, &self.expected]).map(Some);
@@ -244,6 +249,7 @@ pub(crate) async fn list(call: Call<Unchecked>, query: Query) -> Result<Response
         |name: &str, default| query.get(name).map_or(Ok(default), |text| parse_time(name, text));
     let opened_ms = time("from", 0)?..time("to", u64::MAX)?;
     let all = shifts::list(&call, query.get("organisationId"), opened_ms).await?;
+    let time_zone = Box::pin(shifts::time_zone(&call, query.get("organisationId"))).await?;
     let mut people: BTreeMap<UserId, PersonView> = BTreeMap::new();
     // For each clerk and currency: number of shifts, expected cash, counted cash.
     let mut sums: BTreeMap<(UserId, &str), (u64, i128, i128)> = BTreeMap::new();
@@ -263,7 +269,7 @@ pub(crate) async fn list(call: Call<Unchecked>, query: Query) -> Result<Response
     }
     if let Some(csv) = csv {
         let mut out = csv.header(&COLUMNS);
-        shifts.iter().for_each(|shift| out.push_str(&csv.line(&shift.csv_cells(csv))));
+        shifts.iter().for_each(|shift| out.push_str(&csv.line(&shift.csv_cells(csv, &time_zone))));
         return Ok(reply::csv(out, "shifts.csv"));
     }
     let clerks = sums.into_iter().map(|((clerk, currency), (shifts, expected, counted))| {
@@ -277,6 +283,7 @@ pub(crate) async fn list(call: Call<Unchecked>, query: Query) -> Result<Response
             difference: amount(counted - expected),
         }
     });
-    let view = ShiftsView { clerks: clerks.collect(), shifts };
+    let view =
+        ShiftsView { clerks: clerks.collect(), shifts, time_zone: time::zone_name(&time_zone) };
     Ok(reply::private(reply::json(StatusCode::OK, &view)))
 }

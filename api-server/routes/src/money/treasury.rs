@@ -362,7 +362,7 @@ fn parse_selection(query: &Query) -> Result<Selection<'_>, Problem> {
         ("from" = Option<String>, Query, description = "The first day, such as 2027-03-01. By default there is none"),
         ("to" = Option<String>, Query, description = "The last day, which is included. By default there is none"),
         ("timeZone" = Option<String>, Query, description = "Such as Europe/London. By default that of most of the \
-            organisation's events; with `event`, that of its venue"), TableParams),
+            organisation's events; with `run` or `event`, that of its venue"), TableParams),
     responses((status = 200, description = "The report", content(
             (ReportView = "application/json"), (String = "text/csv"))),
         (status = 403, description = "not-allowed: needs the role organiser, or manager in the organisation"),
@@ -378,6 +378,7 @@ pub(crate) async fn report(call: Call<Unchecked>, query: Query) -> Result<Respon
     let zone = zone.transpose()?;
     let (events, usual_zone) = Box::pin(events::find(&call, parse_selection(&query)?)).await?;
     let period = Period { from, to, time_zone: zone.unwrap_or(usual_zone) };
+    time::canonical_zone(&time::zone_name(&period.time_zone)).ok_or_else(unknown)?;
     let report = Box::pin(treasury::report(&call.app, &events, &period)).await?;
     let events: EventsById<'_> = events.iter().map(|event| (event.id, event)).collect();
     if let Some(csv) = csv {

@@ -138,6 +138,7 @@ fn csv_line(
     (booking, buyer): &(Booking, PersonView),
     further_cells: impl Iterator<Item = String>,
     layout: &Layout,
+    time_zone: &str,
 ) -> String {
     let seats = places(booking).map(|place| {
         let label = SeatLabel::of_place(layout, place.kind);
@@ -152,7 +153,7 @@ fn csv_line(
     let cells = [
         booking.id.reference().to_string(),
         BookingStatus::of(booking.state).as_str().to_owned(),
-        time::rfc3339(booking.created_ms),
+        time::exported(booking.created_ms, time_zone),
         cell(&buyer.email),
         cell(&buyer.first_name),
         cell(&buyer.last_name),
@@ -175,6 +176,7 @@ struct CsvExport {
     event: EventId,
     status_filter: Option<BookingStatus>,
     layout: Arc<Layout>,
+    time_zone: String,
     with_leads: bool,
     with_shop_references: bool,
 }
@@ -201,7 +203,13 @@ impl CsvExport {
             let reference = buyer.order_reference.as_deref().unwrap_or("");
             let reference = self.with_shop_references.then(|| self.csv.text(reference));
             let further_cells = lead_of(booking.id).into_iter().chain(reference);
-            lines.push_str(&csv_line(self.csv, order, further_cells, &self.layout));
+            lines.push_str(&csv_line(
+                self.csv,
+                order,
+                further_cells,
+                &self.layout,
+                &self.time_zone,
+            ));
         }
         Ok(lines)
     }
@@ -266,7 +274,7 @@ pub(crate) async fn list(
     event: Answered<Event>,
     query: Query,
 ) -> Result<Response, Problem> {
-    let event = event.value.id;
+    let (event, time_zone) = (event.value.id, event.value.spec.time_zone);
     let status_filter = query.one_of("status", &BookingStatus::NAMES, BookingStatus::parse)?;
     let csv = Csv::from_query(&query)?;
     let with_leads = query.flag("leadReference")?;
@@ -295,8 +303,16 @@ pub(crate) async fn list(
         return list_response(&app, found, &layout).await;
     }
     if let Some(csv) = csv {
-        let export =
-            CsvExport { app, csv, event, status_filter, layout, with_leads, with_shop_references };
+        let export = CsvExport {
+            app,
+            csv,
+            event,
+            status_filter,
+            layout,
+            time_zone,
+            with_leads,
+            with_shop_references,
+        };
         if query.get("limit").is_none() {
             return export.into_streamed_response(after).await;
         }

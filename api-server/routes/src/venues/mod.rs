@@ -57,6 +57,9 @@ pub(crate) struct VenueView {
     seat_map_hash: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     organisation_id: Option<String>,
+    /// Only when the venue is created: what was left out of its plan or assumed, such as the order of a row.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    notes: Option<Vec<String>>,
 }
 
 impl VenueView {
@@ -77,6 +80,7 @@ impl VenueView {
             seat_map_url: seat_map_url(app, *id),
             seat_map_hash: venue.map.to_string(),
             organisation_id: venue.organisation.map(|id| id.to_string()),
+            notes: None,
         }
     }
 }
@@ -97,8 +101,8 @@ pub(crate) async fn create(call: Call, query: Query, body: Upload) -> Result<Res
     let body = body.json::<NewVenue>().await?;
     let permit = call.app.acquire_plan_permit().await?;
     match venues::create(&call, body.value, body.fingerprint, options).await? {
-        Creation::Created(created) => {
-            let view = VenueView::of(&call.app, &created.value);
+        Creation::Created(created, notes) => {
+            let view = VenueView { notes: Some(notes), ..VenueView::of(&call.app, &created.value) };
             Ok(reply::json_at(StatusCode::CREATED, created.at, &view))
         }
         Creation::DryRun(read) => {

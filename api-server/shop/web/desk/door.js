@@ -77,7 +77,7 @@ export async function keysCard(organisationId) {
   const { apiKeys, requirePassword } = await api.get(path);
   const row = async (key) => {
     if (!key.eventId) return keyRow(path, key, t("For all events: {0}", key.scopes.join(", ")));
-    const event = await api.get(`/events/${key.eventId}`).catch(() => ({ name: key.eventId }));
+    const event = await api.get(`/events/${key.eventId}`).catch(() => ({ name: key.eventId, timeZone: "?" }));
     return keyRow(path, key, t("Door link for {0}", event.name), event.timeZone);
   };
   return el(

@@ -2,8 +2,8 @@
 
 import * as api from "../shared/api.js";
 import { el } from "../shared/dom.js";
-import { clock, count, day } from "../shared/format.js";
-import { locale, t } from "../shared/texts.js";
+import { atHall, clock, count, day } from "../shared/format.js";
+import { t } from "../shared/texts.js";
 import { eventBadge, fullness } from "./parts.js";
 
 const PAGE = 50;
@@ -32,7 +32,7 @@ export default async function events({ query, me }) {
 }
 
 function row(event) {
-  const part = (options) => new Intl.DateTimeFormat(locale, { ...options, timeZone: event.timeZone }).format(new Date(event.date));
+  const part = (options) => atHall(event.date, event.timeZone, options);
   const { total, sold, held } = event.places;
   // A run's row leads to the first of its dates in the list, whose page has the others.
   const run = event.run?.dates > 1 && el("span.small.strong", t("{0}, until {1}", count(event.run.dates, "date"), day(event.run.lastDate, event.timeZone)));

@@ -2,6 +2,7 @@
 
 import * as api from "../shared/api.js";
 import { el, fill, svg } from "../shared/dom.js";
+import { loadZones } from "../shared/format.js";
 import * as session from "../shared/session.js";
 import { t } from "../shared/texts.js";
 import { dialog, languages, mayLeave } from "../shared/ui.js";
@@ -112,7 +113,7 @@ async function show() {
   const page = wanted();
   const waits = setTimeout(() => signal.aborted || fill(main, el("p.waits", { role: "status" }, t("Loading"))), 250);
   try {
-    const me = await who();
+    const [me] = await Promise.all([who(), loadZones()]);
     frame(me, page?.place);
     if (!page) throw new api.Problem(404, { detail: t("This page isn't there. It may have moved.") });
     const { default: build } = await page.load();

@@ -2,7 +2,7 @@
 
 import * as api from "../shared/api.js";
 import { el, fill } from "../shared/dom.js";
-import { count, number, ownZone } from "../shared/format.js";
+import { count, number, ownZone, zoneNames } from "../shared/format.js";
 import { categories, hall, placesWords } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { field, form, say, select } from "../shared/ui.js";
@@ -134,7 +134,7 @@ function checked(parts) {
 }
 
 function zones(own) {
-  const all = Intl.supportedValuesOf?.("timeZone") ?? [];
+  const all = zoneNames().filter((name) => /^(Africa|America|Antarctica|Arctic|Asia|Atlantic|Australia|Europe|Indian|Pacific)\//.test(name));
   const known = [...new Set([own, ...all, "UTC"])].sort();
   return select({ name: "timeZone" }, known.map((zone) => [zone, zone.replaceAll("_", " ")]), own);
 }

@@ -2,7 +2,7 @@
 
 import * as api from "../shared/api.js";
 import { el, fill } from "../shared/dom.js";
-import { clock, day, moment, money, number, sum } from "../shared/format.js";
+import { atHall, clock, day, moment, money, number, sum } from "../shared/format.js";
 import { categories, hall as read } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { field, form, say, select } from "../shared/ui.js";
@@ -63,7 +63,7 @@ function dateChoice(events, run, timeZone) {
   };
 
   /** @param {Listed} event */
-  const chip = ({ id, date }) => el("label.choice", boxes.get(id), el("span", day(date, timeZone), " ", el("span", `${new Date(date).toLocaleDateString("en", { year: "numeric", timeZone })} · ${clock(date, timeZone)}`)));
+  const chip = ({ id, date }) => el("label.choice", boxes.get(id), el("span", day(date, timeZone), " ", el("span", `${atHall(date, timeZone, { year: "numeric" })} · ${clock(date, timeZone)}`)));
   const plays = [...new Set(events.map(({ name }) => name))].map((name) => el("fieldset", el("legend", name), el("div.date-chips", events.filter((it) => it.name === name).map(chip))));
   const head = el("div.line.apart", el("div.line", el("h2", t("Dates")), tally), el("button.text", { type: "button", onclick: toggle }, t("All or none")));
   const element = el("div.stack", { oninput: showTally }, head, plays);

@@ -2,7 +2,7 @@
 
 import * as api from "../shared/api.js";
 import { el } from "../shared/dom.js";
-import { count, local, money, number, ownZone } from "../shared/format.js";
+import { count, local, money, number } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { doing, download, field, figures, form, select } from "../shared/ui.js";
 import { separator } from "./orders.js";
@@ -10,10 +10,11 @@ import { reload } from "./parts.js";
 import { dayName, movedNote, reportTables } from "./report-tables.js";
 
 const EVENTS_MAX = 100;
+const EMPTY_DAY = "1970-01-02";
 
 /** Returns the usual periods, as `[words, from, to]`. */
-function periods() {
-  const today = local(Date.now(), ownZone()).slice(0, 10);
+function periods(timeZone) {
+  const today = local(Date.now(), timeZone).slice(0, 10);
   const [year, month] = today.split("-").map(Number);
   const day = (...parts) => new Date(Date.UTC(...parts)).toISOString().slice(0, 10);
   return [
@@ -32,7 +33,9 @@ export default async function report({ me, query }) {
   // One parameter of the API sets the scope: a run, an event or an organisation.
   const kind = ["run", "event"].find((name) => query.get(name)) ?? "organisationId";
   const scope = { [kind]: query.get(kind) ?? owners[0].id };
-  const usual = periods();
+  // "Today" depends on the report's time zone, which the report of a day without sales tells.
+  const { timeZone } = await api.get("/reports/treasurer", { ...scope, from: EMPTY_DAY, to: EMPTY_DAY });
+  const usual = periods(timeZone);
   const [, from, to] = query.has("from") ? ["", query.get("from"), query.get("to") ?? ""] : usual.at(kind === "organisationId" ? 1 : -1);
   const [answer, { events }, named] = await Promise.all([
     api.get("/reports/treasurer", { ...scope, from, to }),

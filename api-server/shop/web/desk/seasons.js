@@ -2,8 +2,8 @@
 
 import * as api from "../shared/api.js";
 import { el, fill } from "../shared/dom.js";
-import { count, decimals, money, number } from "../shared/format.js";
-import { locale, t } from "../shared/texts.js";
+import { atHall, count, decimals, money, number } from "../shared/format.js";
+import { t } from "../shared/texts.js";
 import { field, figures } from "../shared/ui.js";
 import { eventBadge, fullness } from "./parts.js";
 import { takingsOf } from "./season-figures.js";
@@ -24,9 +24,9 @@ const seasonBadge = ({ status }) => eventBadge(status === "INTERRUPTED" ? "PAUSE
  * @param {string | undefined} timeZone
  */
 export function period(dates, timeZone) {
-  const format = new Intl.DateTimeFormat(locale, { day: "numeric", month: "short", year: "numeric", timeZone: timeZone || undefined });
+  const options = { day: "numeric", month: "short", year: "numeric" };
   const times = dates.map(({ date }) => Date.parse(date));
-  return `${count(dates.length, "date")} · ${format.formatRange(Math.min(...times), Math.max(...times))}`;
+  return `${count(dates.length, "date")} · ${atHall(Math.min(...times), timeZone, options, Math.max(...times))}`;
 }
 
 /**

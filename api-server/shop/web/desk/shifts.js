@@ -2,7 +2,7 @@
 
 import * as api from "../shared/api.js";
 import { el, fill } from "../shared/dom.js";
-import { clock, count, day, decimals, moment, money, ownZone, when } from "../shared/format.js";
+import { clock, count, day, decimals, moment, money, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { ask, badge, dialog, doing, download, field, figures, form, say, select } from "../shared/ui.js";
 import { amount, currencies, currencyInput } from "./new-event.js";
@@ -29,7 +29,7 @@ export default async function shifts({ me, query }) {
     el("div.line.apart", el("h1", t("Shifts")), me.tills.length > 1 && choice),
     el(
       "div.columns.halves",
-      open.map((shift) => ownShift(shift, owner)),
+      open.map((shift) => ownShift(shift, owner, answer.timeZone)),
       open.length === 0 ? el("section.card.stack", el("h2", t("Open a shift")), el("p.soft", t("Count the cash in the drawer first. From then on, what you take and pay back is added up.")), begin) : el("details.card", el("summary", t("Open one in another currency")), begin),
     ),
     list(answer, { owner, manages }),
@@ -56,9 +56,9 @@ function opening(owner, currency, main) {
 }
 
 /** The clerk's own shift, with the form that closes it. */
-function ownShift(shift, owner) {
+function ownShift(shift, owner, timeZone) {
   const card = el("section.card.stack", { "aria-live": "polite" });
-  const show = (shift, next) => fill(card, el("h2", shift.closedAt ? t("Your shift is closed") : t("Your shift")), el("p.soft", period(shift)), sums(shift), next);
+  const show = (shift, next) => fill(card, el("h2", shift.closedAt ? t("Your shift is closed") : t("Your shift")), el("p.soft", period(shift, timeZone)), sums(shift), next);
   const done = (closed) => {
     const next = el("button.main", { type: "button", onclick: reload }, t("Done"));
     show(closed, el("div.line", next));
@@ -106,9 +106,9 @@ function closing({ clerk, mine, currency }, owner, done, cancel) {
   );
 }
 
-function period({ openedAt, closedAt }) {
-  if (!closedAt) return t("Since {0}", when(openedAt));
-  return `${when(openedAt)} – ${day(openedAt) === day(closedAt) ? clock(closedAt) : when(closedAt)}`;
+function period({ openedAt, closedAt }, zone) {
+  if (!closedAt) return t("Since {0}", when(openedAt, zone));
+  return `${when(openedAt, zone)} – ${day(openedAt, zone) === day(closedAt, zone) ? clock(closedAt, zone) : when(closedAt, zone)}`;
 }
 
 /** All shifts that the user may see, with a table of them to download. */
@@ -132,7 +132,7 @@ function list(first, { owner, manages }) {
     const end = shift.closedAt ? difference(shift) : shift.mine ? badge(t("Open")) : closeFor(shift);
     return el(
       "tr",
-      el("th", { scope: "row" }, manages && nameOf(shift.clerk), el("div.small.soft", period(shift))),
+      el("th", { scope: "row" }, manages && nameOf(shift.clerk), el("div.small.soft", period(shift, first.timeZone))),
       cell(t("Cash"), shift.cash),
       cell(t("Card"), shift.card),
       cell(t("Must be there"), shift.expected),
@@ -155,8 +155,7 @@ function list(first, { owner, manages }) {
     );
   const show = ({ shifts, clerks }) => fill(place, manages && clerks.length > 0 && perClerk(clerks), shifts.length === 0 ? el("p.soft", isEmpty ? t("No shifts yet.") : t("No shift was opened in these days.")) : el("section.card.stack", table(shifts)));
 
-  // In the time zone of the viewer: a shift belongs to a desk, not to a hall.
-  const midnight = (day, later) => (day ? moment(new Date(Date.parse(day) + later).toISOString(), ownZone()) : undefined);
+  const midnight = (day, later) => (day ? moment(new Date(Date.parse(day) + later).toISOString(), first.timeZone) : undefined);
   const search = form(
     {
       action: t("Find"),

@@ -2,13 +2,21 @@
 
 import * as api from "../shared/api.js";
 import { el } from "../shared/dom.js";
-import { day } from "../shared/format.js";
-import { t } from "../shared/texts.js";
+import { locale, t } from "../shared/texts.js";
 import { ask, doing, field, form, say, select } from "../shared/ui.js";
 import { keysCard } from "./door.js";
 import { changedParts, contactField, legalFields } from "./legal.js";
 import { reload } from "./parts.js";
 import { forget, personName } from "./who.js";
+
+const HOUR_MS = 60 * 60 * 1000;
+
+/** Returns "in 6 days". An invitation belongs to no hall, so there is no clock for its date. */
+function inDays(time) {
+  const hours = Math.round((Date.parse(time) - Date.now()) / HOUR_MS);
+  const format = new Intl.RelativeTimeFormat(locale);
+  return hours < 48 ? format.format(hours, "hour") : format.format(Math.round(hours / 24), "day");
+}
 
 const ROLES = [
   ["manager", t("Manager: events, prices, refunds")],
@@ -58,7 +66,7 @@ async function one(organisation, me) {
     return el("tr", el("th", { scope: "row" }, personName(person), el("div.small.soft", person.email)), el("td", { "data-label": t("Role") }, role), el("td.number", remove));
   };
   const open = (it) =>
-    el("li.line.apart", el("span", it.email, el("span.small.soft", t(" · {0} · until {1}", roleWord(it.role), day(it.expiresAt)), it.createdBy?.email && t(" · invited by {0}", it.createdBy.email))), doing(t("Withdraw"), async () => {
+    el("li.line.apart", el("span", it.email, el("span.small.soft", t(" · {0} · expires {1}", roleWord(it.role), inDays(it.expiresAt)), it.createdBy?.email && t(" · invited by {0}", it.createdBy.email))), doing(t("Withdraw"), async () => {
       await api.remove(`${path}/invitations/${it.id}`);
       reload();
     }));

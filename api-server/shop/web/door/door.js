@@ -2,6 +2,7 @@
 
 import { fill } from "../shared/dom.js";
 import { readLink } from "../shared/door-link.js";
+import { loadZones } from "../shared/format.js";
 import * as api from "./api.js";
 import * as entry from "./entry.js";
 import * as gate from "./gate.js";
@@ -43,6 +44,8 @@ async function begin() {
   if (given.key) api.useLink(given);
   // The user may have signed out at the desk, which shares the session.
   if (!api.isSignedIn()) await gate.forget();
+  // Without the rules, times are shown in a rough form, but scanning works.
+  await loadZones().catch(() => null);
   await gate.restore(!given.event);
   await next(given.event);
 }

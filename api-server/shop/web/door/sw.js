@@ -9,7 +9,7 @@ const CACHE = "rowlock-door ";
 const PATIENCE_MS = 2_000;
 const FILES = [
   "shared/rowlock.css", "shared/dom.js", "shared/format.js", "shared/session.js", "shared/texts.js", "shared/german.json", "shared/ui.js",
-  "shared/door-link.js", "shared/words.js", "door/typed.js",
+  "shared/door-link.js", "shared/words.js", "shared/time-zones.json", "door/typed.js",
   "door/door.css", "door/door.js", "door/entry.js", "door/scanning.js", "door/gate.js", "door/api.js", "door/db.js",
   "door/code.js", "door/verdict.js", "door/camera.js", "door/signals.js", "door/vendor/noble/ed25519.js",
 ];

@@ -1,6 +1,7 @@
 // Calls the API. Requests that change something can be sent again without being carried out twice. If the session ends,
 // the user signs in again and the request is not lost.
 
+import { withHallTimes } from "./format.js";
 import * as session from "./session.js";
 import { refusal, t } from "./texts.js";
 
@@ -10,10 +11,13 @@ const TRIES = 4;
 /** Time after which a request counts as slow, and the user is told. */
 const SLOW_MS = 3_000;
 
+/** The time zone of the event or season that was read last. Times in refusals are shown by its clock. */
+let hallZone = "UTC";
+
 /** An error of the API, or the reason why it can't be reached. */
 export class Problem extends Error {
   constructor(status, body) {
-    super(sentence(refusal(body) ?? t("Something went wrong.")));
+    super(sentence(withHallTimes(refusal(body) ?? t("Something went wrong."), hallZone)));
     this.status = status;
     this.code = body.code ?? "";
     this.field = body.field ?? "";
@@ -81,7 +85,9 @@ async function ask(method, path, { body, table, as = "json", token: given } = {}
     if (method === "POST" && response.status < 500 && ![401, 408, 429].includes(response.status)) settled(path, text);
     if (!response.ok) throw new Problem(response.status, await response.json().catch(() => ({})));
     if (as === "blob") return await response.blob();
-    return response.status === 204 || response.status === 202 ? null : await response.json();
+    const answer = response.status === 204 || response.status === 202 ? null : await response.json();
+    if (/^\/(events|seasons)\//.test(path)) hallZone = answer?.timeZone ?? hallZone;
+    return answer;
   } finally {
     clearTimeout(slow);
     waiting -= isLate ? 1 : 0;

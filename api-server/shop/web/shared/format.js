@@ -35,29 +35,73 @@ export const number = (value) => new Intl.NumberFormat(locale).format(value);
 /** `count(2, "ticket")` is "2 tickets". */
 export const count = (value, one, many = `${one}s`) => `${number(value)} ${t(value === 1 ? one : many)}`;
 
-/** Formats a time as "Sat 27 Mar 2027, 19:30", in the time zone of the hall. */
-export function when(time, timeZone) {
-  const options = { weekday: "short", day: "numeric", month: "short", year: "numeric", hour: "numeric", minute: "2-digit" };
-  // Some answers give a hall without a time zone an empty one.
-  return format(time, { ...options, timeZone: timeZone || undefined });
+// Times are converted by the server's rules. The browser's own time zone and its database, which may be years old, must
+// not decide what a hall's clock shows.
+
+/** The server's table of time zones ends with this year. */
+const LAST_YEAR = 2099;
+
+/** For each time zone, its changes as `[seconds since the change before, seconds ahead of UTC]`. */
+const zones = new Map([["UTC", [[0, 0]]]]);
+
+/** Fetches the rules of the time zones, once. A page must wait for this before it shows or reads a time. */
+export async function loadZones() {
+  if (zones.size > 1) return;
+  const response = await fetch(new URL("./time-zones.json", import.meta.url));
+  for (const [names, changes] of await response.json()) for (const name of names) zones.set(name, changes);
 }
 
-export const day = (time, timeZone) => format(time, { weekday: "short", day: "numeric", month: "short", timeZone });
+export const zoneNames = () => [...zones.keys()];
 
-export const clock = (time, timeZone) => format(time, { hour: "numeric", minute: "2-digit", timeZone });
+/** Returns the same day and time in a year of the table that has the same calendar. */
+function withinTable(at) {
+  const year = new Date(at).getUTCFullYear();
+  if (!(year > LAST_YEAR)) return at;
+  const calendar = (year) => [0, 2].map((month) => new Date(Date.UTC(year, month, 1)).getUTCDay()).join();
+  const twin = Array.from({ length: 28 }, (_, back) => LAST_YEAR - back).find((it) => calendar(it) === calendar(year));
+  return new Date(at).setUTCFullYear(twin);
+}
 
-const format = (time, options) => new Intl.DateTimeFormat(locale, options).format(new Date(time));
+/** Returns the offset of a time zone from UTC at that time, in milliseconds. Some answers have no name for UTC. */
+function ahead(at, timeZone) {
+  const changes = zones.get(timeZone || "UTC");
+  if (!changes) throw new RangeError(t("Unknown time zone {0}", timeZone));
+  let [[, offset]] = changes;
+  let left = withinTable(at) / 1000;
+  for (const [seconds, next] of changes) {
+    left -= seconds;
+    if (left < 0) break;
+    offset = next;
+  }
+  return offset * 1000;
+}
+
+/** Formats a time by a hall's clock, with the options of `Intl.DateTimeFormat`. With `until`, it formats a range. */
+export function atHall(time, timeZone, options, until) {
+  const at = new Date(time).getTime();
+  // A door must go on scanning, so this is no error.
+  if (!zones.has(timeZone || "UTC")) return `${new Date(at).toISOString()} (${t("Unknown time zone {0}", timeZone)})`;
+
+  const format = new Intl.DateTimeFormat(locale, { ...options, timeZone: "UTC" });
+  const shifted = (at) => at + ahead(at, timeZone);
+  return until === undefined ? format.format(shifted(at)) : format.formatRange(shifted(at), shifted(until));
+}
+
+/** Formats a time as "Sat 27 Mar 2027, 19:30", in the time zone of the hall. */
+export function when(time, timeZone) {
+  return atHall(time, timeZone, { weekday: "short", day: "numeric", month: "short", year: "numeric", hour: "numeric", minute: "2-digit" });
+}
+
+/** Rewrites the API's times within a text, which are in UTC, by a hall's clock. */
+export const withHallTimes = (text, timeZone) =>
+  text.replace(/(?<!')\b\d{4}-\d\d-\d\dT[\d:.]+Z/g, (time) => (Number.isNaN(Date.parse(time)) ? time : `${when(time, timeZone)} (${timeZone || "UTC"})`));
+
+export const day = (time, timeZone) => atHall(time, timeZone, { weekday: "short", day: "numeric", month: "short" });
+
+export const clock = (time, timeZone) => atHall(time, timeZone, { hour: "numeric", minute: "2-digit" });
 
 /** Formats seconds as "9:05". */
 export const minutes = (seconds) => `${Math.floor(seconds / 60)}:${String(Math.floor(seconds % 60)).padStart(2, "0")}`;
-
-/** Returns the offset of a time zone from UTC at that time, in milliseconds. */
-function ahead(at, timeZone) {
-  const options = { timeZone, hourCycle: "h23", year: "numeric", month: "numeric", day: "numeric", hour: "numeric", minute: "numeric", second: "numeric" };
-  const parts = new Intl.DateTimeFormat("en-US", options).formatToParts(new Date(at));
-  const of = (type) => Number(parts.find((part) => part.type === type).value);
-  return Date.UTC(of("year"), of("month") - 1, of("day"), of("hour"), of("minute"), of("second")) - Math.floor(at / 1000) * 1000;
-}
 
 /** Converts a local time of a zone, such as 2027-03-27T19:30, to the time that the API takes. */
 export function moment(local, timeZone) {
@@ -73,4 +117,5 @@ export function local(time, timeZone) {
   return new Date(at + ahead(at, timeZone)).toISOString().slice(0, 16);
 }
 
+/** Returns the time zone of this device, as a suggestion for a new hall. */
 export const ownZone = () => Intl.DateTimeFormat().resolvedOptions().timeZone ?? "UTC";

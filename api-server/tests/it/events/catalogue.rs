@@ -3,7 +3,7 @@
 use api_app::tokens::Role;
 use axum::body::Body;
 use axum::http::{Method, Request, header};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::harness::{Server, changed, event_body, venue_body};
 
@@ -26,11 +26,17 @@ async fn categories_without_places_have_no_price() {
     http!(server, "organiser" POST "/events" with missing => 422 "invalid", .field == "prices.Floor");
 }
 
+/// Only the request that creates a venue returns the notes on its plan.
+fn without_notes(mut created: Value) -> Value {
+    created.as_object_mut().unwrap().remove("notes").unwrap();
+    created
+}
+
 #[tokio::test]
 async fn a_venue_is_made_and_read() {
     let server = Server::new();
     let made = http!(server, "organiser" POST "/venues" with venue_body() => 201, .capacity == 5);
-    http!(server, anyone GET "/venues/{made}" => 200, json == made.json);
+    http!(server, anyone GET "/venues/{made}" => 200, json == without_notes(made.json.clone()));
     http!(server, anyone GET "/venues/{made}/seat-map" => .sections[1].name == "FLOOR");
     let url = made.text_at("/seatMapUrl").strip_prefix("/api/v1").unwrap().to_owned();
     http!(server, anyone GET url => header["content-type"] == "image/svg+xml", text starts "<svg");
@@ -43,11 +49,12 @@ async fn updated_venue_keeps_its_plan_and_owner() {
     let path = format!("/venues/{made}");
     let moved = json!({"name": "New Hall", "address": "", "latitude": 1.5, "longitude": -2});
     let stored = json!({"name": "New Hall", "address": "", "latitude": 1.5, "longitude": -2.0});
-    let expected = changed(made.json, &stored);
+    let repeated = changed(made.json, &stored);
+    let expected = without_notes(repeated.clone());
     http!(server, "organiser" PATCH path with moved => 200, json == expected);
     http!(server, anyone GET path => json == expected);
     // Repeating the request that created the venue creates no other, and undoes no change.
-    http!(server, "organiser" POST "/venues" key "k" with venue_body() => json == expected);
+    http!(server, "organiser" POST "/venues" key "k" with venue_body() => json == repeated);
     http!(server, "organiser" PATCH path {"name": " "} => 422 "invalid", .field == "name");
     http!(server, "organiser" PATCH path {"name": "Hall\n\nYour card was refused: evil.example"}
         => 422 "invalid", .field == "name");

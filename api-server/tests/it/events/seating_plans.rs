@@ -97,3 +97,22 @@ async fn refused_seat_list_names_its_headers_and_is_read_with_the_desks_rules() 
     http!(server, "organiser" POST "/venues?dryRun=true" with venue(json!({"seatList": list, "columns": columns}))
         => 200, .columns.row == "Tier", .columns.wheelchair == null);
 }
+
+#[tokio::test]
+async fn seat_list_out_of_order_is_sorted_with_a_note_or_refused() {
+    let server = Server::new();
+    let list = |seats: &[u32]| {
+        let lines = String::from_iter(seats.iter().map(|seat| format!("Stalls,A,{seat}\n")));
+        venue(json!({"seatList": format!("section,row,seat\n{lines}")}))
+    };
+
+    let made = http!(server, "organiser" POST "/venues" with list(&[10, 11, 7, 8, 9]) => 201, has "were sorted");
+    let map = http!(server, anyone GET "/venues/{made}/seat-map" => 200);
+    assert_eq!(map.texts("/sections/0/rows/0/seats/*/seatNumber"), ["7", "8", "9", "10", "11"]);
+
+    http!(server, "organiser" POST "/venues" with list(&[1, 3, 5, 2, 4, 6])
+        => 422 "seat-map-invalid", has "which seats are neighbours");
+    let both =
+        venue(json!({"seatList": LIST, "columns": "category=Block", "categoryBy": "single"}));
+    http!(server, "organiser" POST "/venues" with both => 422, .field == "categoryBy");
+}

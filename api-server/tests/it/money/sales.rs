@@ -158,7 +158,8 @@ async fn report_days_use_venue_time_zone() {
         server.buy(&event, "alice").await;
         let report = http!(server, "organiser" GET "/reports/sales?events={event}&by=day");
         let now_ms = i64::try_from(server.cluster.clock_ms()).unwrap();
-        let now = jiff::Timestamp::from_millisecond(now_ms).unwrap().in_tz(zone).unwrap();
+        let now = jiff::Timestamp::from_millisecond(now_ms).unwrap();
+        let now = now.to_zoned_datetime(rowlock_client::zones::find(zone).unwrap());
         check!(report => .events[0].rows[0].name == now.date().to_string());
     }
 }

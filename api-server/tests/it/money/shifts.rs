@@ -95,3 +95,17 @@ async fn sellers_see_their_own_shifts_and_managers_all() {
     count["userId"] = http!(server, "max" GET path).at("/shifts/0/clerk/userId").clone();
     http!(server, "dora" POST "/shifts/close" with count => 403 "not-allowed");
 }
+
+#[tokio::test]
+async fn tables_of_shifts_and_bookings_have_the_halls_time() {
+    let server = Server::new();
+    let venue = http!(server, "organiser" POST "/venues" {..crate::harness::venue_with_floor(), "timeZone": "Asia/Kolkata"});
+    let event = server.event_with(venue.text_at("/id"), serde_json::json!({})).await;
+    let seat = &server.seats(&event).await[0];
+    http!(server, "anna" POST "/bookings" {"eventId": event, "seatIds": [seat]} => 201);
+    http!(server, "organiser" POST "/shifts" {"currency": "USD", "cashFloat": 0} => 201);
+
+    http!(server, "organiser" GET "/events/{event}/bookings?format=csv" => has "+05:30,");
+    http!(server, "organiser" GET "/shifts?format=csv" => has "+05:30,");
+    http!(server, "organiser" GET "/shifts" => .timeZone == "Asia/Kolkata");
+}

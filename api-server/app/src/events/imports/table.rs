@@ -11,7 +11,6 @@ use api_base::query::Query;
 use api_base::time;
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
-use jiff::tz::TimeZone;
 use rowlock_client::plan::season::{self, Hall, Import, Options, Refusal};
 use rowlock_client::plan::table::likely_headers;
 use rowlock_client::plan::text::{self, Encoding};
@@ -129,7 +128,8 @@ fn parse(bytes: &[u8], charset: Option<Encoding>, shared: &Shared) -> Result<Imp
     let text = text::decode(bytes, shared.encoding)
         .or_else(|_| text::decode(bytes, shared.encoding.or(charset)))
         .map_err(|errors| Problem::malformed(errors.to_string()))?;
-    let zone = TimeZone::get(&shared.venue.venue.time_zone).unwrap_or(TimeZone::UTC);
+    let zone = rowlock_client::zones::of_venue(&shared.venue.venue.time_zone)
+        .map_err(|error| Problem::field("venueId", format!("has an {error}")))?;
     let hall = Hall::new(&shared.layout.map, zone);
     season::import(&text, &shared.options, |_| Ok(hall.clone())).map_err(|errors| {
         let headers = likely_headers(&text);

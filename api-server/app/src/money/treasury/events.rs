@@ -49,16 +49,24 @@ pub async fn find(
             return Ok((Vec::from_iter(read_summary(app, event.id).await?), zone));
         }
     };
-    let shards =
-        (0..app.inventory.shard_count()).map(|shard| of_organisation(app, ShardId(shard), owner));
-    let mut all = futures_util::future::try_join_all(Vec::from_iter(shards)).await?.concat();
-    let zone = usual_time_zone(&all);
+    let mut all = of_all_shards(app, owner).await?;
     if let Some(date) = run {
         // An event in no run is a run of its own.
         let run = all.iter().find(|it| it.id == date).and_then(|it| it.run.clone());
         all.retain(|it| it.id == date || (run.is_some() && it.run == run));
     }
+    let zone = usual_time_zone(&all);
     Ok((all, zone))
+}
+
+/// Returns the events of an organisation, or those that belong to none.
+pub(crate) async fn of_all_shards(
+    app: &App,
+    owner: Option<OrganisationId>,
+) -> Result<Vec<EventSummary>, Problem> {
+    let shards =
+        (0..app.inventory.shard_count()).map(|shard| of_organisation(app, ShardId(shard), owner));
+    Ok(futures_util::future::try_join_all(Vec::from_iter(shards)).await?.concat())
 }
 
 /// Returns a shard's events of an organisation, or those that belong to none.
@@ -134,7 +142,7 @@ async fn read_summary(app: &App, id: EventId) -> Result<Option<EventSummary>, Pr
 }
 
 /// Returns the time zone of most events. It stands for that of their organisation, which has none of its own.
-fn usual_time_zone(events: &[EventSummary]) -> String {
+pub(crate) fn usual_time_zone(events: &[EventSummary]) -> String {
     let mut counts = BTreeMap::<&str, usize>::new();
     for event in events {
         *counts.entry(&event.time_zone).or_default() += 1;
