@@ -398,6 +398,9 @@ fn parse_country_prefix(text: &str) -> Result<String, String> {
     if fits { Ok(text.to_owned()) } else { Err("must be a country code such as +46".to_owned()) }
 }
 
+/// The variable in which the manual keeps a shop's API key. The shop may share a shell or an environment file with us.
+const SHOP_KEY_VARIABLE: &str = "ROWLOCK_API_KEY";
+
 /// Returns the environment variables that have this server's prefix but are not settings, most likely typos.
 pub fn unknown_env_names(variables: impl Iterator<Item = (String, String)>) -> Vec<String> {
     let command = <Config as clap::CommandFactory>::command();
@@ -405,7 +408,9 @@ pub fn unknown_env_names(variables: impl Iterator<Item = (String, String)>) -> V
     variables
         .filter(|(name, value)| name.starts_with("ROWLOCK_API_") && !is_service_link(name, value))
         .map(|(name, _)| name)
-        .filter(|name| !known.iter().any(|known| *known == name.as_str()))
+        .filter(|name| {
+            name != SHOP_KEY_VARIABLE && !known.iter().any(|known| *known == name.as_str())
+        })
         .collect()
 }
 

@@ -18,6 +18,8 @@ const POLL: Duration = Duration::from_millis(20);
 /// Timeout for the kernel to load a program.
 const ARGUMENTS_WAIT: Duration = Duration::from_secs(10);
 const LOG_LINES_SHOWN: usize = 5;
+/// Enough for an error with its causes.
+const FATAL_LINES_SHOWN: usize = 12;
 
 /// The binary `name`, beside this one.
 pub fn beside(name: &str) -> anyhow::Result<PathBuf> {
@@ -78,12 +80,37 @@ fn arguments(pid: u32) -> Option<Vec<u8>> {
     std::fs::read(format!("/proc/{pid}/cmdline")).ok()
 }
 
-/// The end of a log, for a message about the process that wrote it.
+/// The part of a log that says why its process has exited, or else its end.
 pub fn last_lines(log: &Path) -> String {
-    let text = std::fs::read_to_string(log).unwrap_or_default();
-    let lines: Vec<&str> = text.lines().collect();
-    let last = lines.get(lines.len().saturating_sub(LOG_LINES_SHOWN)..).unwrap_or_default();
-    format!("{}:\n{}", log.display(), last.join("\n"))
+    let bytes = std::fs::read(log).unwrap_or_default();
+    let text = String::from_utf8_lossy(&bytes);
+    let lines: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
+
+    let end = lines.len().saturating_sub(LOG_LINES_SHOWN);
+    let first = fatal_message(&lines).map_or(end, |start| start.min(end));
+    let shown = &lines[first..lines.len().min(first + FATAL_LINES_SHOWN)];
+    format!("{}:\n{}", log.display(), shown.join("\n"))
+}
+
+/// Finds the start of the message with which a program has ended. Its usage, causes or backtrace follow it, and can fill the
+/// log's last lines.
+///
+/// The file also has earlier runs, so a message counts only if no log record has followed it.
+fn fatal_message(lines: &[&str]) -> Option<usize> {
+    let has_level = |line: &str, levels: &[&str]| {
+        line.split_whitespace().nth(1).is_some_and(|word| levels.contains(&word))
+    };
+    let is_fatal = |line: &str| {
+        line.starts_with("error: ")
+            || line.starts_with("Error: ")
+            || line.contains(" panicked at ")
+            || has_level(line, &["ERROR"])
+    };
+
+    let last = lines
+        .iter()
+        .rposition(|line| is_fatal(line) || has_level(line, &["WARN", "INFO", "DEBUG", "TRACE"]))?;
+    is_fatal(lines[last]).then_some(last)
 }
 
 /// Returns true if the process runs and is one that `marks` name: its program and, in its arguments, its data
@@ -210,6 +237,31 @@ mod tests {
         let log = dir.path().join("log");
         std::fs::write(&log, "1\n2\n3\n4\n5\n6\n7\n").expect("write");
         assert!(last_lines(&log).ends_with("log:\n3\n4\n5\n6\n7"));
+    }
+
+    #[test]
+    fn fatal_message_is_shown_however_much_follows_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let log = dir.path().join("log");
+        let shown = |text: &[u8]| {
+            std::fs::write(&log, text).unwrap();
+            last_lines(&log)
+        };
+        let backtrace = "\n  0: frame".repeat(50);
+
+        for message in [
+            "error: unknown environment variable X",
+            "Error: could not read the key",
+            "thread 'main' panicked at main.rs:1:1:",
+            "2026-01-01T00:00:00Z ERROR rowlock_node: stopped by a fault",
+        ] {
+            let run = format!("2026-01-01T00:00:00Z  INFO starting\n{message}\n{backtrace}\n");
+            assert!(shown(&[b"\xff\n", run.as_bytes()].concat()).contains(message), "{message}");
+
+            let later_run = format!("{run}2026-01-02T00:00:00Z  INFO starting again\n");
+            let end = shown(later_run.as_bytes());
+            assert!(end.ends_with("starting again") && !end.contains(message), "{end}");
+        }
     }
 
     #[tokio::test]

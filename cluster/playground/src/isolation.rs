@@ -14,8 +14,9 @@ use rowlock_tls::Tls;
 use crate::secrets;
 
 const PREFIX: &str = "ROWLOCK_API_";
-const HARMLESS: [&str; 9] = [
+const HARMLESS: [&str; 10] = [
     "GUEST_PLACES_MAX",
+    "KEY",
     "MAIL_FROM",
     "OTHER_HOSTS",
     "PROOF_OF_WORK_FROM",

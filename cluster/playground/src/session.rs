@@ -218,7 +218,7 @@ fn desk(page: &str, directory: &Directory) -> Option<String> {
     Some(format!("{page}desk/#token={token}"))
 }
 
-/// Reports once of each process that it has ended by itself, and where to read why. Continues, since the others may
+/// Reports once of each process that it has ended by itself, and why. Continues, since the others may
 /// still serve, and a node can be started again. Returns when the playground was stopped from elsewhere.
 async fn report_exited_processes(directory: &Directory, reporter: Reporter) {
     let mut reported = BTreeSet::new();
@@ -229,9 +229,9 @@ async fn report_exited_processes(directory: &Directory, reporter: Reporter) {
             Ok(None) => return,
             Err(_) => continue,
         };
-        for (pid, what) in stop::ended(directory, &running) {
-            if reported.insert(pid) {
-                reporter.note(&what);
+        for ended in stop::ended(directory, &running) {
+            if reported.insert(ended.pid) {
+                reporter.note(&ended.report());
             }
         }
     }

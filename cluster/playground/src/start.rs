@@ -229,7 +229,7 @@ async fn start_all(
         plan.restoring = false;
         state::write_plan(directory, plan)?;
     }
-    serving(directory, plan).await?;
+    unless_exited(directory, running, Box::pin(serving(directory, plan))).await?;
     if is_new && !plan.zones.is_empty() {
         admin::rebalance::finish_placement(&plan.endpoints(), reporter).await;
     }
@@ -249,7 +249,7 @@ async fn start_all(
         let target = stop::api_target(api);
         let log = directory.api_log(number);
         listening(&api.http, &target, &log, LISTEN_WAIT).await?;
-        ready(&api.http).await?;
+        unless_exited(directory, running, Box::pin(ready(&api.http))).await?;
     }
     Ok(())
 }
@@ -331,6 +331,27 @@ async fn spawn_api(
         &directory.api_log(number),
     )
     .await
+}
+
+/// Waits for a step of the start, but fails at once if a server exits. The step would only time out, without the reason.
+async fn unless_exited(
+    directory: &Directory,
+    running: &Running,
+    step: impl Future<Output = anyhow::Result<()>>,
+) -> anyhow::Result<()> {
+    let exit = async {
+        loop {
+            if let Some(ended) = stop::ended(directory, running).first() {
+                return anyhow::anyhow!(ended.report());
+            }
+            tokio::time::sleep(POLL).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        error = exit => Err(error),
+        outcome = step => outcome,
+    }
 }
 
 /// Waits until `addr` takes connections.

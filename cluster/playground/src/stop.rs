@@ -26,19 +26,30 @@ pub async fn stop(directory: &Directory) -> anyhow::Result<Option<Running>> {
     Ok(Some(running))
 }
 
-/// The processes that no longer run, each with a sentence about it.
-pub fn ended(directory: &Directory, running: &Running) -> Vec<(u32, String)> {
-    let sentence = |name: String, log: PathBuf| format!("{name} has exited; see {}", log.display());
+/// A process that has ended.
+#[derive(Debug)]
+pub struct Ended {
+    pub pid: u32,
+    name: String,
+    log: PathBuf,
+}
+
+impl Ended {
+    /// Returns a sentence about it, with the lines of its log that say why.
+    pub fn report(&self) -> String {
+        format!("{} has exited; {}", self.name, process::last_lines(&self.log))
+    }
+}
+
+pub fn ended(directory: &Directory, running: &Running) -> Vec<Ended> {
     let nodes = running.nodes.iter().map(|node| {
-        let log = directory.node_log(node.id);
-        (node_target(directory, node), sentence(format!("node {}", node.id), log))
+        (node_target(directory, node), format!("node {}", node.id), directory.node_log(node.id))
     });
     let apis = (1..).zip(&running.apis).map(|(number, api)| {
-        let log = directory.api_log(number);
-        (api_target(api), sentence(format!("the API server on {}", api.http), log))
+        (api_target(api), format!("the API server on {}", api.http), directory.api_log(number))
     });
-    let all = nodes.chain(apis).filter(|(target, _)| !target.is_running());
-    all.map(|(target, what)| (target.pid, what)).collect()
+    let all = nodes.chain(apis).filter(|(target, ..)| target.has_ended());
+    all.map(|(target, name, log)| Ended { pid: target.pid, name, log }).collect()
 }
 
 /// Returns true if any process of the playground runs.

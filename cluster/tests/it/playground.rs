@@ -14,6 +14,21 @@ fn a_playground_in_the_foreground_ends_when_it_is_stopped_elsewhere() {
     playground.finish().exits(0);
 }
 
+#[test]
+fn playground_starts_beside_a_shops_key_and_says_why_a_server_exits() {
+    let cluster = Playground::named("playground");
+    let ports = format!("--grpc-port {} --http-port {}", cluster.grpc, cluster.http);
+    let start_with = |variable: &str| {
+        let mut command = cluster.command(&format!("playground --detach --nodes 1 {ports}"));
+        rowlock_testing::run(command.env(variable, "1"))
+    };
+
+    start_with("ROWLOCK_API_LISTN")
+        .exits(1)
+        .notes("unknown environment variable ROWLOCK_API_LISTN");
+    start_with("ROWLOCK_API_KEY").exits(0);
+}
+
 #[tokio::test]
 async fn workload_ends_its_events_unless_they_are_kept() {
     let cluster = Playground::start("--nodes 1 --apis 0");

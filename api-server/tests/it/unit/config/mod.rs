@@ -13,6 +13,21 @@ fn misspelt_environment_variable_is_reported() {
 }
 
 #[test]
+fn no_variable_that_the_guides_of_own_shops_use_stops_the_server() {
+    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let guides = std::fs::read_dir(root.join("docs/build")).unwrap().map(|it| it.unwrap().path());
+    let readmes = ["python", "typescript"].map(|it| root.join(format!("client/{it}/README.md")));
+    let text =
+        String::from_iter(guides.chain(readmes).map(|it| std::fs::read_to_string(it).unwrap()));
+
+    let words = text.split(|it: char| !it.is_ascii_alphanumeric() && it != '_');
+    let names = Vec::from_iter(words.filter(|word| word.starts_with("ROWLOCK_")));
+    assert!(names.contains(&"ROWLOCK_API_KEY"));
+    let unknown = unknown_env_names(names.into_iter().map(|it| (it.to_owned(), "1".to_owned())));
+    assert!(unknown.is_empty(), "{unknown:?}");
+}
+
+#[test]
 fn service_links_of_kubernetes_are_not_taken_for_misspelt_settings() {
     let variables = [
         ("ROWLOCK_API_SERVICE_PORT_HTTP", "80"),
