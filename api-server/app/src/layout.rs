@@ -255,15 +255,30 @@ impl Layouts {
             None => None,
         };
         let cell = cell.unwrap_or_else(|| self.insert(map));
-        let read = async || {
-            let bytes = inventory.seat_map(slot, map).await?;
-            let decoded = SeatMap::decode(&bytes).map_err(|error| Error::Unavailable {
-                reason: format!("seat map {map}: {error}"),
-            })?;
-            Ok(Arc::new(Layout::new(decoded)))
-        };
+        let read = || Self::read(inventory, slot, map);
         // Boxed, so that a hit has a small future.
         Box::pin(cell.get_or_try_init(read)).await.cloned()
+    }
+
+    /// Like [`Self::get`], but adds nothing to the cache. A walk through all events would evict the halls that are on sale.
+    pub(crate) async fn get_without_caching(
+        &self,
+        inventory: &Client,
+        slot: Slot,
+        map: SeatMapHash,
+    ) -> Result<Arc<Layout>, Error> {
+        let cell = self.0.read().unwrap_or_else(PoisonError::into_inner).get(&map).cloned();
+        match cell.as_deref().and_then(OnceCell::get) {
+            Some(layout) => Ok(Arc::clone(layout)),
+            None => Box::pin(Self::read(inventory, slot, map)).await,
+        }
+    }
+
+    async fn read(inventory: &Client, slot: Slot, map: SeatMapHash) -> Result<Arc<Layout>, Error> {
+        let bytes = inventory.seat_map(slot, map).await?;
+        let decoded = SeatMap::decode(&bytes)
+            .map_err(|error| Error::Unavailable { reason: format!("seat map {map}: {error}") })?;
+        Ok(Arc::new(Layout::new(decoded)))
     }
 
     fn insert(&self, map: SeatMapHash) -> Cell {

@@ -1,6 +1,5 @@
 //! The price range of an event, as the API shows it everywhere.
 
-use rowlock_client::types::EventSpec;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -15,17 +14,12 @@ pub struct PriceRange {
 }
 
 impl PriceRange {
-    pub fn of(spec: &EventSpec) -> Self {
-        Self::between(price_range(spec), &spec.currency)
-    }
-
     pub fn between((min, max): (u64, u64), currency: &str) -> Self {
         Self { min: Amount::new(min, currency), max: Amount::new(max, currency) }
     }
 }
 
-pub fn price_range(spec: &EventSpec) -> (u64, u64) {
-    let prices = &spec.prices;
+pub fn price_range(prices: &[u64]) -> (u64, u64) {
     let min = prices.iter().min().copied().unwrap_or(0);
     (min, prices.iter().max().copied().unwrap_or(0))
 }

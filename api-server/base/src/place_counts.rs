@@ -19,9 +19,14 @@ impl PlaceCounts {
         self.free.saturating_sub(self.allocated.unwrap_or(0))
     }
 
-    /// Returns the total without the free places that are allocated to channels. Those are no sign of demand.
+    /// Returns the total without the blocked and the removed places. Those are no sign of demand.
+    pub const fn sellable(&self) -> u32 {
+        self.free.saturating_add(self.held).saturating_add(self.sold)
+    }
+
+    /// Like [`Self::sellable`], and also without the free places that are allocated to channels.
     pub fn total_without_allocated(&self) -> u32 {
-        self.total.saturating_sub(self.allocated.unwrap_or(0))
+        self.sellable().saturating_sub(self.allocated.unwrap_or(0))
     }
 
     /// Returns the number of places to show as left, for an event whose sale opens at `sale_start_ms`. Places allocated

@@ -67,7 +67,7 @@ impl Entry {
     /// Returns the share of places taken, in hundredths of a percent: events that sell fast are popular.
     pub(crate) fn popularity(&self) -> u64 {
         let taken = u64::from(self.counts.held) + u64::from(self.counts.sold);
-        (taken * WHOLE).checked_div(u64::from(self.counts.total)).unwrap_or(0).min(WHOLE)
+        (taken * WHOLE).checked_div(u64::from(self.counts.sellable())).unwrap_or(0).min(WHOLE)
     }
 }
 

@@ -434,7 +434,7 @@ impl Index {
             let places = live.get(live.number(id)?)?.counts;
             let available = places.left(sale_start_ms, now_ms);
             let status = EventStatus::of_parts(state, sale_start_ms, ends_ms, available, now_ms);
-            let availability = Availability::of(available, places.total);
+            let availability = Availability::of(available, places.sellable());
             Some(RunDate { id, date_ms, state, status, availability, places, available })
         };
         let mut dates: Vec<RunDate> = live.runs.members(event).filter_map(date).collect();
@@ -681,7 +681,7 @@ impl Index {
             let entry = columns.live.get(index).and_then(|&number| live.get(number));
             let opens_ms = columns.sale_starts.get(index).copied().unwrap_or(0);
             let availability = entry.map_or(hit.availability, |entry| {
-                Availability::of(entry.counts.left(opens_ms, now_ms), entry.counts.total)
+                Availability::of(entry.counts.left(opens_ms, now_ms), entry.counts.sellable())
             });
             let staff_details =
                 filter.staff.as_ref().and_then(|staff| staff.details(columns, index, &live));

@@ -16,7 +16,7 @@ use crate::words::{description_terms, name_terms};
 
 /// Version of the index format. Increase it with any change of the index's contents: an index of another version is
 /// built again.
-pub(crate) const VERSION: u32 = 10;
+pub(crate) const VERSION: u32 = 11;
 
 /// Columns of numbers. Their names are stored in the index, so some differ from the constants.
 pub(crate) mod number {
@@ -196,7 +196,7 @@ impl Fields {
     ) -> TantivyDocument {
         let spec = &event.spec;
         let counts = count_places(event);
-        let (min, max) = price_range(spec);
+        let (min, max) = price_range(&spec.prices);
         let [high, low] = split_id(event.id);
         let [run_high, run_low] = run.map_or([0, 0], split_id);
         let numbers = [

@@ -12,6 +12,7 @@ use rowlock_client::types::{Event, EventId};
 use rowlock_client::{Error, Principal};
 
 use crate::app::App;
+use crate::indexer::as_indexed::as_indexed;
 
 /// Longest wait for attributes that a page or an email can do without.
 pub(crate) const OPTIONAL_TIME_MAX: Duration = Duration::from_secs(2);
@@ -69,9 +70,7 @@ impl App {
     /// Indexes an event that was read at `revision`, with attributes that are at least as new.
     pub async fn put_into_index(&self, event: Event, revision: u64) -> Result<(), Error> {
         let attributes = self.fresh_attributes(event.id).await?;
-        let event =
-            super::removed_seats::without_removed_seats(&self.inventory, event, &attributes)
-                .await?;
+        let event = as_indexed(self, &self.inventory, event, &attributes).await?;
         self.index.put(event, &attributes, revision);
         Ok(())
     }

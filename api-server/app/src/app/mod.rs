@@ -12,7 +12,6 @@ pub(crate) mod job_leftovers;
 pub mod payment_quota;
 pub(crate) mod payment_state;
 pub(crate) mod quorum;
-pub(crate) mod removed_seats;
 pub mod restores;
 pub mod supervisor;
 mod version;
@@ -64,6 +63,7 @@ use crate::caches::values::{DateLabel, ValueCache};
 use crate::delivery::email_budget::{EmailBudget, EmailLimits};
 use crate::delivery::email_queue::EmailQueue;
 use crate::delivery::webhook_sender::Sender;
+use crate::events::sellable::SellableCache;
 use crate::identity::caller::Caller;
 use crate::identity::passwords::Passwords;
 use crate::layout::{Layout, Layouts};
@@ -288,6 +288,7 @@ pub struct Parts {
     pub(crate) venue_maps: ValueCache<VenueId, SeatMapHash>,
     /// The key has the event's map and its number of blocked seats, so a change of the plan needs no eviction.
     pub(crate) removed_seat_counts: ValueCache<(EventId, SeatMapHash, u32), u32>,
+    pub(crate) sellable: SellableCache,
     pub(crate) subscriber_tables: SubscriberTables,
     pub(crate) renewal_scans: RenewalScans,
     /// For the first date of renewals, the sequence number up to which they hold their further dates.
@@ -420,6 +421,7 @@ impl App {
             streets: ValueCache::default(),
             venue_maps: ValueCache::default(),
             removed_seat_counts: ValueCache::default(),
+            sellable: SellableCache::default(),
             subscriber_tables: SubscriberTables::default(),
             renewal_scans: RenewalScans::default(),
             complete_renewals: ValueCache::default(),

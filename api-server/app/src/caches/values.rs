@@ -92,12 +92,23 @@ impl<K: Copy + Debug + Eq + Hash, T: Clone> ValueCache<K, T> {
         entries.by_key.remove(&key);
         entries.invalidations += 1;
     }
+
+    pub(crate) fn invalidate_where(&self, is_outdated: impl Fn(&K) -> bool) {
+        let mut entries = self.entries.write().unwrap_or_else(PoisonError::into_inner);
+        entries.by_key.retain(|key, _| !is_outdated(key));
+        entries.invalidations += 1;
+    }
 }
 
 impl<T: Clone> ValueCache<EventId, T> {
-    /// Like `observe`, for a value that also depends on the event's terms.
+    /// Like `observe`, for a value that also depends on the event's terms and blocked places.
     pub(crate) fn observe_with_terms(&self, change: &ChangeKind) {
-        if let ChangeKind::EventChanged { event, .. } | ChangeKind::Terms { event, .. } = change {
+        if let ChangeKind::EventChanged { event, .. }
+        | ChangeKind::Terms { event, .. }
+        | ChangeKind::SeatsBlocked { event, .. }
+        | ChangeKind::SeatsUnblocked { event, .. }
+        | ChangeKind::PlacesBlocked { event, .. } = change
+        {
             self.invalidate(*event);
         }
     }

@@ -16,4 +16,5 @@ pub(crate) mod run_times;
 pub mod search;
 pub(crate) mod season_attributes;
 pub mod seats;
+pub mod sellable;
 pub mod taxes;

@@ -16,6 +16,7 @@ use rowlock_types::terms::{self as stored, Priced, Tariff};
 
 use crate::access::max_age::{MaxAge, Reads};
 use crate::app::App;
+use crate::events::sellable::{self, Categories};
 use crate::events::taxes::Taxes;
 use crate::layout::Layout;
 
@@ -207,10 +208,9 @@ impl PriceList {
         (0..self.categories.len()).map(|category| self.full(category)).collect()
     }
 
-    /// Returns the lowest and the highest full price of the categories that have places.
-    pub fn range(&self, layout: &Layout) -> Option<(u64, u64)> {
-        let used = layout.categories_with_places().into_iter();
-        let prices: Vec<u64> = used.map(|category| self.full(category.into())).collect();
+    /// Returns the lowest and the highest full price of the categories that [`sellable::categories`] has found.
+    pub fn range(&self, categories: &Categories) -> Option<(u64, u64)> {
+        let prices: Vec<u64> = categories.iter().map(|&it| self.full(it.into())).collect();
         Some((*prices.iter().min()?, *prices.iter().max()?))
     }
 
@@ -265,11 +265,5 @@ pub async fn range_of(app: &App, id: EventId) -> Option<(u64, u64)> {
     // The cached event may have old prices.
     let event = reads.read(|client| async move { client.event(id).await }).await.ok()?.value;
     let prices = PriceList::read(&reads, &event).await.ok()?;
-    let all = prices.all();
-    // Categories without places have the lowest of the other prices, so only fees and taxes can set them apart.
-    if all == event.spec.prices {
-        return Some((*all.iter().min()?, *all.iter().max()?));
-    }
-    let layout = app.layout(id.slot(), event.spec.map).await.ok()?;
-    prices.range(&layout)
+    prices.range(&sellable::categories(app, &event).await)
 }

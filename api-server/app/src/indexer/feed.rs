@@ -17,9 +17,9 @@ use rowlock_facts::attributes::{self, AttributesOf};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::as_indexed::as_indexed;
 use super::pending::Pending;
 use crate::app::App;
-use crate::app::removed_seats::without_removed_seats;
 
 const PAGE_EVENTS: u32 = 200;
 /// Limit of changes from before this server's start that are replayed into the idempotency cache.
@@ -79,7 +79,7 @@ async fn load_shard(app: &App, shard: ShardId) -> Result<u64, rowlock_client::Er
         let attributes = try_join_all(reads.collect::<Vec<_>>()).await?;
         for (event, attributes) in page.value.items.into_iter().zip(attributes) {
             app.events.refresh(&event);
-            let event = without_removed_seats(&app.replicas, event, &attributes).await?;
+            let event = as_indexed(app, &app.replicas, event, &attributes).await?;
             app.index.put(event, &attributes, page.at.revision);
         }
         if !page.value.more || after.is_none() {
@@ -142,6 +142,7 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64) {
                     app.metrics.count_expired_holds(app.expiry_tracker.observe(&change.kind));
                     app.buyer_rules.observe(&change.kind);
                     app.date_labels.observe_with_terms(&change.kind);
+                    app.sellable.observe(&change.kind);
                     app.streets.observe(&change.kind);
                     app.attribute_cache.observe(&change.kind);
                     seen = seen.max(change.revision);
@@ -244,12 +245,18 @@ fn apply_change(
             pending.mark_changed(*event, revision);
             pending.mark_stale(*event);
         }
-        // These changes return sold seats, block free ones, or alter which places are on public sale. The new counts
-        // can't be derived from the change, so the event is read again.
+        // A category may have lost its last place or got one back, so the prices in the document may be outdated too.
         ChangeKind::SeatsBlocked { event, .. }
         | ChangeKind::SeatsUnblocked { event, .. }
-        | ChangeKind::PlacesBlocked { event, .. }
-        | ChangeKind::PlacesChanged { event, .. }
+        | ChangeKind::PlacesBlocked { event, .. } => {
+            app.index.adjust(*event, 0, |_| {});
+            pending.mark_changed(*event, revision);
+            pending.mark_stale(*event);
+            pending.mark_edited(*event);
+        }
+        // These changes return sold seats, or alter which places are on public sale. The new counts can't be derived
+        // from the change, so the event is read again.
+        ChangeKind::PlacesChanged { event, .. }
         | ChangeKind::Terms {
             event,
             change:
@@ -300,7 +307,7 @@ async fn read_event(
     let attributes = attributes::read(&app.replicas, event).await?;
     app.events.refresh(&found);
 
-    let value = without_removed_seats(&app.replicas, found, &attributes).await?;
+    let value = as_indexed(app, &app.replicas, found, &attributes).await?;
     Ok((Answered { value, at }, attributes))
 }
 

@@ -50,7 +50,7 @@ fn dates_of(app: &App, event: &Event, now: Now) -> Vec<RunDate> {
         date_ms: event.spec.date_ms,
         state: event.state,
         status: EventStatus::of(event, available, now_ms),
-        availability: Availability::of(available, places.total),
+        availability: Availability::of(available, places.sellable()),
         places,
         available,
     });

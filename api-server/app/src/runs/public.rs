@@ -13,6 +13,7 @@ use crate::app::App;
 use crate::brand::READ_TIME_MAX;
 pub use crate::caches::values::DateLabel;
 use crate::events::prices::PriceList;
+use crate::events::sellable;
 
 /// Returns the published dates of the run that has this id, or this event.
 pub async fn dates(app: &App, id: EventId) -> Vec<RunDate> {
@@ -54,6 +55,6 @@ pub async fn labels(app: &App, dates: &[RunDate]) -> Vec<DateLabel> {
 async fn read_label(app: &App, id: EventId) -> Result<DateLabel, Problem> {
     let event = app.inventory.event(id).await?.value;
     let prices = PriceList::read(&MaxAge::CURRENT.reads(app, id), &event).await?;
-    let layout = app.layout_of(&event).await?;
-    Ok(DateLabel { prices: prices.range(&layout), name: event.spec.name })
+    let categories = sellable::read(app, &app.inventory, &event).await?;
+    Ok(DateLabel { prices: prices.range(&categories), name: event.spec.name })
 }

@@ -93,6 +93,7 @@ pub(crate) struct EventView {
     #[schema(value_type = values::Availability)]
     availability: &'static str,
     currency: String,
+    /// Categories in which every place is blocked or removed are left out.
     price_range: PriceRange,
     image_url: Option<String>,
     hold_seconds: u64,
@@ -199,9 +200,9 @@ impl EventView {
                 .then(|| time::rfc3339(spec.date_ms.saturating_sub(event.life.doors_before_ms))),
             end_date: (event.life.lasts_ms != 0)
                 .then(|| time::rfc3339(spec.date_ms.saturating_add(event.life.lasts_ms))),
-            availability: Availability::of(left, places.total).as_str(),
+            availability: Availability::of(left, places.sellable()).as_str(),
             currency: spec.currency.clone(),
-            price_range: PriceRange::of(spec),
+            price_range: PriceRange::between(plan.price_range, &spec.currency),
             image_url: Some(spec.image_url.clone()).filter(|url| !url.is_empty()),
             hold_seconds: spec.hold_ttl_ms / 1_000,
             max_seats_per_user: (max != 0).then_some(max),

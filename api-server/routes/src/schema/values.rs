@@ -38,6 +38,7 @@ values! {
     /// REDEEMED after an admission, or VALID after the admission was undone.
     AdmissionStatus = status::AdmissionStatus::NAMES;
     /// Availability by the share of places that are left. It is MEDIUM below half, and LOW below a tenth.
+    /// Blocked places are not counted.
     Availability = [AvailabilityLevel::High, AvailabilityLevel::Medium, AvailabilityLevel::Low, AvailabilityLevel::SoldOut].map(AvailabilityLevel::as_str);
     /// Outcome of a payment in the sandbox.
     AuthenticationStatus = status::AuthenticationStatus::NAMES;

@@ -1,6 +1,6 @@
 //! Ticket types, such as adult, child and carer, and an event's public price list.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use api_app::access::find;
 use api_app::access::max_age::MaxAge;
@@ -8,6 +8,7 @@ use api_app::app::Call;
 use api_app::events::details;
 use api_app::events::managed::ManagedEvent;
 use api_app::events::prices::PriceList;
+use api_app::events::sellable::{self, Categories};
 use api_app::events::taxes::Taxes;
 use api_app::fields::{NAME_BYTES_MAX, check_length, check_name, check_text, parse_list};
 use api_app::identity::caller::Caller;
@@ -156,7 +157,12 @@ impl TicketTypeView {
             name: it.name.clone(),
             condition: Some(it.condition.clone()).filter(|it| !it.is_empty()),
             percent,
-            prices: prices_by_category(prices, &managed.layout, &managed.event.spec.currency),
+            prices: prices_by_category(
+                prices,
+                &managed.layout.categories_with_places(),
+                &managed.layout,
+                &managed.event.spec.currency,
+            ),
             full_prices: None,
             max_per_booking: optional_limit(it.per_booking_max),
             companion: it.companion,
@@ -166,9 +172,13 @@ impl TicketTypeView {
     }
 }
 
-/// Returns the prices keyed by category name, leaving out categories that have no places.
-fn prices_by_category(prices: &[u64], layout: &Layout, currency: &str) -> BTreeMap<String, Amount> {
-    let used: BTreeSet<u8> = layout.categories_with_places();
+/// Returns the prices of the `used` categories by their names.
+fn prices_by_category(
+    prices: &[u64],
+    used: &Categories,
+    layout: &Layout,
+    currency: &str,
+) -> BTreeMap<String, Amount> {
     let all = (0_u8..).zip(layout.map.categories.iter().zip(prices));
     let used = all.filter(|(number, _)| used.contains(number));
     used.map(|(_, (it, &price))| (it.name.clone(), Amount::new(price, currency))).collect()
@@ -209,8 +219,9 @@ struct PricesView {
     /// Price of a place in each category.
     #[schema(value_type = BTreeMap<String, f64>)]
     prices: BTreeMap<String, Amount>,
-    /// The price to show to buyers, for each category: the total of an order of one ticket of the first type that is
-    /// left, with all fees and added taxes. `GET /events/{eventId}/quote` has the total of several tickets.
+    /// The price to show to buyers, for each category with a place that can be sold: the total of an order of one ticket
+    /// of the first type that is left, with all fees and added taxes. `GET /events/{eventId}/quote` has the total of
+    /// several tickets.
     #[schema(value_type = BTreeMap<String, f64>)]
     full_prices: BTreeMap<String, Amount>,
     /// The lowest and the highest of `fullPrices`.
@@ -245,19 +256,25 @@ pub(crate) async fn prices(
     let spec = &managed.event.spec;
     let cash_step = cash_step(spec.currency.as_bytes(), &spec.time_zone);
     let list = PriceList::of(&managed.event, &terms, &price_rules);
+    let sellable = sellable::categories(&app, &managed.event).await;
     let full_prices = |name: &str| {
         let all: Vec<u64> = (0..spec.prices.len()).map(|at| list.full_of(at, name)).collect();
-        prices_by_category(&all, &managed.layout, &spec.currency)
+        prices_by_category(&all, &sellable, &managed.layout, &spec.currency)
     };
     let mut ticket_types = TicketTypeView::list_of_terms(&terms, &managed);
     for it in &mut ticket_types {
         it.full_prices = Some(full_prices(&it.name));
     }
-    let range = list.range(&managed.layout).unwrap_or_default();
+    let range = list.range(&sellable).unwrap_or_default();
     let view = PricesView {
         event_id: managed.event.id.to_string(),
         currency: spec.currency.clone(),
-        prices: prices_by_category(&spec.prices, &managed.layout, &spec.currency),
+        prices: prices_by_category(
+            &spec.prices,
+            &managed.layout.categories_with_places(),
+            &managed.layout,
+            &spec.currency,
+        ),
         full_prices: full_prices(""),
         full_price_range: PriceRange::between(range, &spec.currency),
         ticket_types,

@@ -115,7 +115,7 @@ pub fn with_city(street: &str, city: &str) -> String {
 /// Renders the poster, the name, when and where, and the lowest price.
 fn render_hero(visitor: &Visitor, sale: &Sale, address: &str) -> Markup {
     let (spec, life) = (&sale.event().spec, &sale.event().life);
-    let range = sale.prices.range(&sale.layout).filter(|_| sale.is_ahead());
+    let range = sale.prices.range(&sale.sellable).filter(|_| sale.is_ahead());
     html! {
         header.hero {
             @if let Some(poster) = Poster::of(&spec.image_url) {

@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 
 use api_app::availability::Availability;
 use api_app::events::prices::PriceList;
+use api_app::events::sellable::Categories;
 use api_app::layout::Layout;
 use api_app::places::SEATS_MAX;
 use api_base::i18n::{number, t};
@@ -21,15 +22,17 @@ use crate::selection::Selection;
 /// `selection` is `None` if nothing can be chosen now.
 pub(crate) fn render(
     (event, public): (&Event, &Event),
-    available: &Availability,
+    (available, sellable): (&Availability, &Categories),
     layout: &Layout,
     prices: &PriceList,
     selection: Option<&Selection>,
 ) -> Markup {
-    let categories = available.by_category.iter();
+    let categories = available.by_category.iter().filter(|(it, _)| sellable.contains(it));
     let mut categories = Vec::from_iter(categories.map(|(&it, &left)| (usize::from(it), left > 0)));
     categories.sort_by_cached_key(|&(category, _)| Reverse(prices.full(category)));
     let areas = (0..).zip(layout.map.areas.iter().zip(event.areas.iter().zip(&public.areas)));
+    // An area that a change of the plan has removed stays in the map, without places.
+    let areas = areas.filter(|(_, (area, _))| area.capacity > 0);
     let (others, note) = (other_types(prices), prices.note(layout));
     let price = |minor| money::display(minor, &event.spec.currency);
     let other_prices = |category| {

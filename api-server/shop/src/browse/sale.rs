@@ -11,6 +11,7 @@ use api_app::availability::Availability;
 use api_app::caches::seats::SeatSnapshot;
 use api_app::events::prices::{PriceList, read_terms};
 use api_app::events::seats;
+use api_app::events::sellable::{self, Categories};
 use api_app::layout::Layout;
 use api_app::orders::{buyers, checkout};
 use api_app::places::SEATS_MAX;
@@ -56,6 +57,7 @@ pub(crate) struct Sale {
     found: Arc<SeatSnapshot>,
     pub(crate) layout: Arc<Layout>,
     pub(crate) prices: PriceList,
+    pub(crate) sellable: Categories,
     pub(crate) own: Reservation,
     pub(crate) selection: Selection,
     places: place_counts::PlaceCounts,
@@ -111,8 +113,9 @@ impl Sale {
         };
         let now_ms = time::now(found.seats.at).ms();
         let status = EventStatus::of(event, place_counts::places_left(event, now_ms), now_ms);
+        let sellable = sellable::categories(app, event).await;
         let is_payable = checkout::takes_payments(app)
-            || prices.range(&layout).is_some_and(|(lowest, _)| lowest == 0);
+            || prices.range(&sellable).is_some_and(|(lowest, _)| lowest == 0);
         let shortage = shortage_of(app, event, status, now_ms).await;
         let places = app.index.places_of(event);
         Ok(Self {
@@ -121,6 +124,7 @@ impl Sale {
             found,
             layout,
             prices,
+            sellable,
             own,
             selection,
             status,
@@ -154,6 +158,7 @@ impl Sale {
         Ok(Self {
             layout: app.layout_of(event).await?,
             prices: PriceList::plain(event),
+            sellable: sellable::categories(app, event).await,
             selection: own.preselect(selection),
             places: app.index.places_of(event),
             status: EventStatus::OnSale,
@@ -176,6 +181,7 @@ impl Sale {
         Ok(Self {
             layout: reads.app.layout_of(event).await?,
             prices: PriceList::read(reads, event).await?,
+            sellable: sellable::categories(reads.app, event).await,
             places: reads.app.index.places_of(event),
             status,
             shortage: shortage_of(reads.app, event, status, now_ms).await,
@@ -317,8 +323,13 @@ impl Sale {
                 }
             }
         };
-        let offers =
-            offers::render((event, self.event()), &available, layout, &self.prices, selection);
+        let offers = offers::render(
+            (event, self.event()),
+            (&available, &self.sellable),
+            layout,
+            &self.prices,
+            selection,
+        );
         let Some(selection) = selection else {
             return html! {
                 div.picker.seatless[is_seatless] {
@@ -370,7 +381,13 @@ impl Sale {
         let available = self.found.availability(layout);
         let selection = can_select.then_some(&self.selection);
         let is_seatless = layout.seat_count() == 0;
-        let offers = offers::render((event, event), available, layout, &self.prices, selection);
+        let offers = offers::render(
+            (event, event),
+            (available, &self.sellable),
+            layout,
+            &self.prices,
+            selection,
+        );
         html! {
             div.picker.selects[can_select].seatless[is_seatless] {
                 div.plan { (self.map_container(event, available)) }

@@ -3,6 +3,7 @@
 use api_app::access::max_age::MaxAge;
 use api_app::app::App;
 use api_app::events::prices::{PriceList, read_terms};
+use api_app::events::sellable;
 use api_app::seasons::Season;
 use api_app::seasons::stock::share_prices;
 use api_base::i18n::t;
@@ -28,7 +29,7 @@ impl Category {
 
 #[derive(Debug)]
 pub(super) struct SeasonPrices {
-    /// The categories that have places, the dearest first.
+    /// The categories that have a place to sell on the next date, the dearest first.
     categories: Vec<Category>,
     currency: String,
 }
@@ -40,7 +41,7 @@ impl SeasonPrices {
         let dates = try_join_all(reads).await?;
 
         let mut categories = Vec::new();
-        for index in layout.categories_with_places() {
+        for index in sellable::categories(app, season.next()).await {
             let category = usize::from(index);
             // Several seats share a fee per order, so counting it would overstate the saving.
             let single = |prices: &PriceList| {

@@ -3,7 +3,7 @@
 //! Each seat is a positioned checkbox. Large halls show their sections first. A script
 //! (`web/shop/choosing.js`) replaces all of it with the map.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api_app::availability::Availability;
 use api_app::layout::{Layout, Place};
@@ -220,12 +220,11 @@ fn seat_checkbox(
     }
 }
 
-/// Available seats and price range of one section.
-#[derive(Clone, Copy, Debug, Default)]
+/// Available seats and prices of one section.
+#[derive(Clone, Debug, Default)]
 struct SectionSummary {
     available: u32,
-    min: u64,
-    max: u64,
+    prices: BTreeSet<u64>,
 }
 
 fn section_list(
@@ -236,15 +235,14 @@ fn section_list(
     selection: Option<&Selection>,
 ) -> Markup {
     let mut summaries: BTreeMap<&str, SectionSummary> = BTreeMap::new();
-    for ((section, seats), available) in layout.sections().zip(&available.by_section) {
-        let prices =
-            seats.categories.iter().map(|&it| prices.get(usize::from(it)).copied().unwrap_or(0));
-        let Some((min, max)) = prices.clone().min().zip(prices.max()) else { continue };
-        let entry =
-            summaries.entry(&section.name).or_insert(SectionSummary { available: 0, min, max });
-        entry.available += available;
-        entry.min = entry.min.min(min);
-        entry.max = entry.max.max(max);
+    let counts = available.by_section.iter().zip(&available.section_categories);
+    for ((section, seats), (count, categories)) in layout.sections().zip(counts) {
+        if seats.indexes.is_empty() {
+            continue;
+        }
+        let entry = summaries.entry(&section.name).or_default();
+        entry.available += count;
+        entry.prices.extend(categories.iter().filter_map(|&it| prices.get(usize::from(it))));
     }
     html! {
         h2 { (t!("Choose a section")) }
@@ -253,9 +251,11 @@ fn section_list(
                 li { a href=(section_link(event, &section.name, selection)) {
                     strong { (section.name) }
                     span { (t!("{0} available", number(here.available))) }
-                    span {
-                        (money::display(here.min, &event.spec.currency))
-                        @if here.max > here.min { " – " (money::display(here.max, &event.spec.currency)) }
+                    @if let Some((&min, &max)) = here.prices.first().zip(here.prices.last()) {
+                        span {
+                            (money::display(min, &event.spec.currency))
+                            @if max > min { " – " (money::display(max, &event.spec.currency)) }
+                        }
                     }
                 } }
             }

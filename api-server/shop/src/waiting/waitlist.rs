@@ -7,6 +7,7 @@ use api_app::access::find;
 use api_app::access::max_age::MaxAge;
 use api_app::app::{App, Call};
 use api_app::events::prices::PriceList;
+use api_app::events::sellable::{self, Categories};
 use api_app::layout::Layout;
 use api_app::waiting::waitlist::{self, QUANTITY_MAX};
 use api_base::i18n::{many, t};
@@ -53,7 +54,8 @@ pub(crate) async fn show(app: App, visit: WaitingVisit) -> Result<Response, Prob
         None => None,
     };
     let prices = PriceList::read(&MaxAge::CURRENT.reads(app, event.id), event).await?;
-    let form = join_form(visitor, event, &layout, &prices);
+    let categories = sellable::categories(app, event).await;
+    let form = join_form(visitor, event, &layout, &prices, categories);
     let content = match &found {
         Some(found) => entry_content(visitor, event, &layout, found, &form),
         None => PageContent { title: t!("Waitlist"), body: form, after_s: None },
@@ -165,9 +167,14 @@ fn offer_content(
 }
 
 /// Renders the form to join the waitlist.
-fn join_form(visitor: &Visitor, event: &Event, layout: &Layout, prices: &PriceList) -> Markup {
+fn join_form(
+    visitor: &Visitor,
+    event: &Event,
+    layout: &Layout,
+    prices: &PriceList,
+    categories: Categories,
+) -> Markup {
     let (path, is_guest) = (path_of(event.id), visitor.caller.is_none());
-    let categories = layout.categories_with_places();
     let text = |name: &str| visitor.entered(name);
     let chosen = text("category").unwrap_or("");
     html! {

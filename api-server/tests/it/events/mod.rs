@@ -13,6 +13,7 @@ pub(crate) mod search;
 mod search_words;
 mod season_imports;
 mod seating_plans;
+mod sellable;
 mod sold_by;
 mod staff_events;
 mod terms;
