@@ -18,6 +18,9 @@ class Payment:
     currency: str
 
 
+RefundState = Literal["owed", "pending", "failed", "desk", "waiting"]
+
+
 @dataclass(frozen=True)
 class Refund:
     """Money to pay back. The amount is in minor units, and may be a part of the payment."""
@@ -30,8 +33,12 @@ class Refund:
     """Your provider's id of the payment."""
     amount: int
     currency: str
-    status: Literal["owed", "pending", "failed"] = "owed"
-    """In `Order.owed`: `pending` waits for the provider. `failed` means that three tries failed, and staff must act."""
+    status: RefundState = "owed"
+    """In `Order.owed`: `pending` waits for the provider. `failed` means that three tries failed, and staff must act.
+
+    `desk` is money that was taken at the desk, where staff pay it back. `waiting` waits because of a chargeback on
+    another date of the payment. These two have no `key` and no `payment`, and your provider must not pay them.
+    """
 
 
 @dataclass(frozen=True)

@@ -51,7 +51,7 @@ came when the seats were gone. REFUNDED means that no places are left. After eit
 
 
 Availability: TypeAlias = Literal["HIGH", "MEDIUM", "LOW", "SOLD_OUT"]
-"""Availability by the share of places that are left. It is MEDIUM below half, and LOW below a tenth."""
+"""Availability by the share of places that are left. It is MEDIUM below half, and LOW below a tenth. Blocked places are not counted."""
 
 
 class BestRow(TypedDict):
@@ -433,6 +433,8 @@ class LateCharge(TypedDict):
 
 class LateCharges(TypedDict):
     charges: list[LateCharge]
+    nextCursor: NotRequired[str | None]
+    """Send this value as `cursor` to get the next page. Missing on the last page."""
 
 
 class MapArea(TypedDict):
@@ -562,6 +564,13 @@ class OrderShare(TypedDict):
     """The booking's total when the payment began, in minor units."""
     bookingId: str
     bookingReference: str
+
+
+OtherOwedRefundStatus: TypeAlias = Literal["DESK", "WAITING"]
+"""
+DESK: the money was taken at the desk, so staff pay it back there. WAITING: it waits because of a chargeback on another
+date of the payment, and moves to `owedRefunds` when it can be paid.
+"""
 
 
 OwedRefundStatus: TypeAlias = Literal["OWED", "PENDING", "FAILED"]
@@ -1210,6 +1219,15 @@ class NewWaitlistEntry(TypedDict):
     """Optional. If given, it must be the caller's user id."""
 
 
+class OtherOwedRefund(TypedDict):
+    """A refund that the customer is owed, but that the shop must not pay through its provider."""
+
+    amountMinor: int
+    number: int
+    """The number of the refund in its booking."""
+    status: OtherOwedRefundStatus
+
+
 class OwedRefund(TypedDict):
     """A refund that the shop has to pay through its provider, and then settle."""
 
@@ -1362,7 +1380,9 @@ class SeatMap(TypedDict):
 
 class Seats(TypedDict):
     areas: list[Area]
-    """Standing areas, in the order of the map. Empty if a filter is given."""
+    """Standing areas, in the order of the map. Empty if a filter is given, and on pages after the first."""
+    nextCursor: NotRequired[str | None]
+    """Send this value as `cursor` to get the next page. Missing on the last page."""
     pricesHash: NotRequired[str]
     """Changes with the price of any category."""
     seatMapHash: str
@@ -1477,7 +1497,7 @@ class Booking(TypedDict):
     createdAt: str
     currency: str
     customer: NotRequired[str | None]
-    """The buyer's id in the organisation's own shop. Only orders of that shop have this field and the next four."""
+    """The buyer's id in the organisation's own shop. Only orders of that shop have this field and the next five."""
     declineReason: NotRequired[str | None]
     discountMinor: NotRequired[int | None]
     """The discount in minor units. The total is lower by it."""
@@ -1488,6 +1508,8 @@ class Booking(TypedDict):
     metadata: NotRequired[dict[str, Any]]
     movedTo: NotRequired[list[Moved]]
     """The bookings that places were moved to. If none are left, `status` is REFUNDED."""
+    otherOwedRefunds: NotRequired[list[OtherOwedRefund]]
+    """The rest of what the customer is still owed. All money has gone back only if both lists are missing."""
     owedRefunds: NotRequired[list[OwedRefund]]
     """Refunds that the shop has to pay through its provider, and then settle."""
     paidMinor: NotRequired[int | None]

@@ -64,6 +64,24 @@ class Orders(TestCase):
         order = self.server([owing]).engine.order("ann", "b")
         self.assertEqual([refund.status for refund in order.owed], ["owed", "pending", "failed"])
 
+    def test_refund_names_what_the_provider_must_not_pay(self):
+        others = [
+            {"number": 1, "amountMinor": 500, "status": "DESK"},
+            {"number": 2, "amountMinor": 7, "status": "WAITING"},
+        ]
+        server = self.server(["sold", booking("refunded") | {"otherOwedRefunds": others}])
+        owed = server.engine.order("ann", "b").refund(BANK).owed
+        self.assertEqual([(it.status, it.amount, it.payment) for it in owed], [("desk", 500, ""), ("waiting", 7, "")])
+        self.assertEqual(len(server.urls), 2)
+
+    def test_hold_that_is_over_is_not_extended(self):
+        expired = booking("held") | {"status": "EXPIRED"}
+        late = booking("failed") | {"status": "EXPIRED", "payment": {"attempt": 1, "state": "REFUND_DUE"}}
+        order = self.server(["held", "held", expired, "released", "refunded", late]).engine.order("ann", "b")
+        self.assertEqual(order.extend().state, "held")
+        for code in ("booking-expired", *["booking-state-conflict"] * 3):
+            self.assertRaisesRegex(Refused, code, order.extend)
+
     def test_refund_of_an_order_that_was_moved_since_it_was_read_names_the_new_one(self):
         order = self.server(["sold", "moved"]).engine.order("ann", "b")
         self.assertRaisesRegex(Refused, "booking-state-conflict.* m ", order.refund, BANK)

@@ -10,7 +10,7 @@ use super::event::time_at;
 use super::identity::{Customer, Key};
 use super::labels::{Scope, Seat};
 use super::provider::{Refund, split_intent};
-use super::refund::owed_refunds;
+use super::refund::{desk_refunds, payable_refunds};
 use crate::model::types::{Booking, BookingId, BookingState, ErrorCode, EventId, Position};
 use crate::sales::buyers;
 
@@ -39,8 +39,12 @@ pub struct Order {
     pub expires_at: SystemTime,
     /// The latest attempt to pay.
     pub attempt: Option<Attempt>,
-    /// Refunds that the shop's provider has not paid yet.
+    /// All refunds that are not paid yet. Each one's `state` says who has to act.
     pub owed: Vec<Refund>,
+    /// Those of `owed` that the shop's provider has to pay.
+    #[cfg_attr(feature = "serde", serde(skip))]
+    #[doc(hidden)]
+    pub payable: Vec<Refund>,
     /// The cluster's whole record, a [`buyers::Order`] with the desk flag, the ledger, taxes and tickets.
     ///
     /// It has no barcodes, since only API servers have the key that signs them. Print your own for [`Self::tickets`], or
@@ -160,6 +164,7 @@ impl Order {
         let areas = details.extras.areas.iter().filter_map(|line| {
             Some((scope.labels.map.areas.get(line.area as usize)?.name.clone(), line.count))
         });
+        let payable = payable_refunds(&details);
         Self {
             id: details.id,
             event: details.event,
@@ -170,7 +175,8 @@ impl Order {
             currency: details.currency.clone(),
             expires_at: time_at(details.expires_ms),
             attempt: (details.attempt != 0).then(|| Attempt::of(&details)),
-            owed: owed_refunds(&details),
+            owed: payable.iter().cloned().chain(desk_refunds(&details)).collect(),
+            payable,
             details,
             at,
             scope,

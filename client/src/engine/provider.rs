@@ -103,6 +103,9 @@ pub enum RefundState {
     Pending,
     /// It has failed three times, and is not requested again. Your staff must pay it in another way.
     Failed,
+    /// The money was taken at the desk, so staff pay it back there. The refund has no `key` and no `payment`, and never
+    /// reaches your provider.
+    Desk,
 }
 
 /// A payment as the provider has it; see [`Provider::describe_payment`].

@@ -86,7 +86,7 @@ impl Outcomes {
             let list = match &paid {
                 Paid::Sold(_) => &mut recovered.sold,
                 Paid::Declined(_) => &mut recovered.failed,
-                Paid::Refunded(order) | Paid::Moved(order) if order.owed.is_empty() => {
+                Paid::Refunded(order) | Paid::Moved(order) if order.payable.is_empty() => {
                     &mut recovered.refunded
                 }
                 Paid::Refunded(_)
@@ -248,7 +248,7 @@ impl Order {
     async fn finish<P: Provider>(&self, provider: &P) -> Paid {
         // The page may be minutes old by now, and a refund may have been paid in another way since.
         let Ok(order) = self.reload().await else { return Paid::Open(self.clone()) };
-        if !self.owed.is_empty() && order.owed.is_empty() {
+        if !self.payable.is_empty() && order.payable.is_empty() {
             return Paid::Refunded(order);
         }
 

@@ -19,7 +19,7 @@ use crate::sales::buyers;
 pub(super) const REFUND_TRIES_MAX: usize = 3;
 
 /// Returns the refunds that a shop's provider has to pay.
-pub(super) fn owed_refunds(order: &buyers::Order) -> Vec<Refund> {
+pub(super) fn payable_refunds(order: &buyers::Order) -> Vec<Refund> {
     let Some((_, payment)) = split_intent(&order.intent) else { return Vec::new() };
 
     let at_desk = order.extras.money.as_ref().map_or(&[][..], |it| &it.desk_refunds);
@@ -30,6 +30,17 @@ pub(super) fn owed_refunds(order: &buyers::Order) -> Vec<Refund> {
 
     let owed = unpaid.map(|(number, it)| (number, it.amount)).chain(late);
     owed.map(|(number, amount)| owed_refund(order, payment, number, amount)).collect()
+}
+
+/// Returns the refunds that the organiser's staff have to pay, since the money was taken at the desk.
+pub(super) fn desk_refunds(order: &buyers::Order) -> impl Iterator<Item = Refund> {
+    let numbers = order.extras.money.iter().flat_map(|money| &money.desk_refunds);
+    numbers.filter_map(|&number| {
+        let stored = order.extras.refunds.get(number as usize)?;
+        let is_owed = stored.reference.is_empty() && stored.amount > 0;
+        let refund = Refund::new("", order.id, number, "", stored.amount, &order.currency);
+        is_owed.then_some(Refund { state: RefundState::Desk, ..refund })
+    })
 }
 
 fn owed_refund(order: &buyers::Order, payment: &str, number: u32, amount: u64) -> Refund {
@@ -49,7 +60,8 @@ impl Order {
     /// the event's refund policy is not applied.
     ///
     /// If the provider fails, or the refund is pending there, it stays in [`Self::owed`] until a repeat or
-    /// [`Engine::recover`](super::Engine::recover) finds it paid.
+    /// [`Engine::recover`](super::Engine::recover) finds it paid. Money that was taken at the desk, such as the difference
+    /// of an exchange, stays there until staff have paid it back.
     ///
     /// ```no_run
     /// # use rowlock_client::engine::*;

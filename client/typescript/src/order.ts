@@ -96,7 +96,7 @@ export class Order {
   readonly expiresAt: Date;
   /** The latest attempt to pay. */
   readonly attempt?: Attempt;
-  /** Refunds that your provider has yet to pay. `recover` pays them. */
+  /** All refunds that are not paid yet. `recover` pays those that are your provider's. */
   readonly owed: Refund[];
   /** The id of the order to which the box office has moved places of this one. */
   readonly movedTo?: string;
@@ -129,6 +129,10 @@ export class Order {
       const refund = { key, order, number, payment: intent, amount: amountMinor, currency };
       return { ...refund, status: REFUND_STATUSES[status ?? "OWED"] ?? "owed" };
     });
+    for (const { number, amountMinor: amount, status } of details.otherOwedRefunds ?? []) {
+      const refund = { key: "", order, number, payment: "", amount, currency };
+      this.owed.push({ ...refund, status: status === "DESK" ? "desk" : "waiting" });
+    }
     this.movedTo = details.movedTo?.at(-1)?.bookingId;
     this.details = details;
     this.#client = client;
@@ -190,11 +194,20 @@ export class Order {
    */
   extend(): Promise<Order> {
     const key = Key.of(`${this.id}:extend`);
-    return this.#client.call({ method: "POST", path: `${this.#path}/extend`, key }, this.#of);
+    // The server accepts a repeat whatever has become of the hold.
+    const requireSeats = (details: schema.Booking) => {
+      const order = this.#of(details);
+      if (order.state === "expired") throw refusal(409, "booking-expired", "the hold has expired");
+      if (["released", "refund-due", "refunded"].includes(order.state)) {
+        throw refusal(409, "booking-state-conflict", `the order is ${order.state}`);
+      }
+      return order;
+    };
+    return this.#client.call({ method: "POST", path: `${this.#path}/extend`, key }, requireSeats);
   }
 
   /**
-   * Frees all places, and pays their money back. If the provider fails, the refund stays in `owed` for `recover`.
+   * Frees all places, and pays their money back. What has not gone back yet stays in `owed`.
    * @throws Refused with `booking-state-conflict` if the order is not paid or was moved, or `not-allowed` if it was
    * paid elsewhere.
    */
@@ -248,10 +261,8 @@ export class Order {
   }
 
   async #sendRefund(provider: Provider, key: Key, seatIds?: string[]): Promise<Order> {
+    this.#refuseIfMoved();
     const hasNoPlaces = this.state === "refund-due" || this.state === "refunded";
-    if (hasNoPlaces && this.movedTo) {
-      throw refusal(409, "booking-state-conflict", `the order was moved to ${this.movedTo}; refund that order`);
-    }
     if (!hasNoPlaces && this.state !== "confirmed") {
       throw refusal(409, "booking-state-conflict", "the order is not paid");
     }
@@ -261,12 +272,23 @@ export class Order {
 
     if (hasNoPlaces && !seatIds) return this.#payOwed(provider);
     const body: schema.NewRefund = { reason: "refund", seatIds };
-    const finish = (details: schema.Booking) => this.#of(details).#payOwed(provider);
+    const finish = (details: schema.Booking) => {
+      const refunded = this.#of(details);
+      // If the order was moved after it was read, the request has found nothing to refund.
+      if (refunded.movedTo !== this.movedTo && !details.owedRefunds?.length) refunded.#refuseIfMoved();
+      return refunded.#payOwed(provider);
+    };
     return this.#client.call({ method: "POST", path: `${this.#path}/refund`, body, key }, finish);
   }
 
+  #refuseIfMoved(): void {
+    if (this.movedTo && (this.state === "refund-due" || this.state === "refunded")) {
+      throw refusal(409, "booking-state-conflict", `the order was moved to ${this.movedTo}; refund that order`);
+    }
+  }
+
   async #payOwed(provider: Provider): Promise<Order> {
-    if (this.owed.length === 0 || !this.#isPaidAt(provider)) return this;
+    if (!this.details.owedRefunds?.length || !this.#isPaidAt(provider)) return this;
 
     try {
       const checkout = new Checkout(this.#client, this.id, provider, { goal: "refund" });

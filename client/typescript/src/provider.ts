@@ -29,8 +29,11 @@ export interface Refund {
   /**
    * Set in `Order.owed`. `pending` waits for the provider's result. `failed` means that three tries have failed, and
    * staff must act.
+   *
+   * `desk` is money that was taken at the desk, where staff pay it back. `waiting` waits because of a chargeback on
+   * another date of the payment. These two have no `key` and no `payment`, and your provider must not pay them.
    */
-  status?: "owed" | "pending" | "failed";
+  status?: "owed" | "pending" | "failed" | "desk" | "waiting";
 }
 
 /** A payment as the provider knows it. */

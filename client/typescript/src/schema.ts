@@ -91,7 +91,7 @@ export interface components {
             nextCursor?: string | null;
         };
         /**
-         * @description Availability by the share of places that are left. It is MEDIUM below half, and LOW below a tenth.
+         * @description Availability by the share of places that are left. It is MEDIUM below half, and LOW below a tenth. Blocked places are not counted.
          * @enum {string}
          */
         Availability: "HIGH" | "MEDIUM" | "LOW" | "SOLD_OUT";
@@ -166,7 +166,7 @@ export interface components {
             /** Format: date-time */
             createdAt: string;
             currency: string;
-            /** @description The buyer's id in the organisation's own shop. Only orders of that shop have this field and the next four. */
+            /** @description The buyer's id in the organisation's own shop. Only orders of that shop have this field and the next five. */
             customer?: string | null;
             declineReason?: string | null;
             /**
@@ -187,6 +187,8 @@ export interface components {
             } | null;
             /** @description The bookings that places were moved to. If none are left, `status` is REFUNDED. */
             movedTo?: components["schemas"]["Moved"][];
+            /** @description The rest of what the customer is still owed. All money has gone back only if both lists are missing. */
+            otherOwedRefunds?: components["schemas"]["OtherOwedRefund"][];
             /** @description Refunds that the shop has to pay through its provider, and then settle. */
             owedRefunds?: components["schemas"]["OwedRefund"][];
             /**
@@ -585,6 +587,8 @@ export interface components {
         };
         LateCharges: {
             charges: components["schemas"]["LateCharge"][];
+            /** @description Send this value as `cursor` to get the next page. Missing on the last page. */
+            nextCursor?: string | null;
         };
         /** @description A standing area of an event. */
         MapArea: {
@@ -824,6 +828,23 @@ export interface components {
             bookingId: string;
             bookingReference: string;
         };
+        /** @description A refund that the customer is owed, but that the shop must not pay through its provider. */
+        OtherOwedRefund: {
+            /** Format: uint64 */
+            amountMinor: number;
+            /**
+             * Format: uint32
+             * @description The number of the refund in its booking.
+             */
+            number: number;
+            status: components["schemas"]["OtherOwedRefundStatus"];
+        };
+        /**
+         * @description DESK: the money was taken at the desk, so staff pay it back there. WAITING: it waits because of a chargeback on another
+         *     date of the payment, and moves to `owedRefunds` when it can be paid.
+         * @enum {string}
+         */
+        OtherOwedRefundStatus: "DESK" | "WAITING";
         /** @description A refund that the shop has to pay through its provider, and then settle. */
         OwedRefund: {
             /** Format: uint64 */
@@ -1382,8 +1403,10 @@ export interface components {
          */
         SeatStatus: "AVAILABLE" | "RESERVED" | "SOLD" | "BLOCKED";
         Seats: {
-            /** @description Standing areas, in the order of the map. Empty if a filter is given. */
+            /** @description Standing areas, in the order of the map. Empty if a filter is given, and on pages after the first. */
             areas: components["schemas"]["Area"][];
+            /** @description Send this value as `cursor` to get the next page. Missing on the last page. */
+            nextCursor?: string | null;
             /** @description Changes with the price of any category. */
             pricesHash?: string;
             /** @description Changes with the seating plan. */
@@ -1691,6 +1714,8 @@ export type NewRefund = components['schemas']['NewRefund'];
 export type NewVenue = components['schemas']['NewVenue'];
 export type NewWaitlistEntry = components['schemas']['NewWaitlistEntry'];
 export type OrderShare = components['schemas']['OrderShare'];
+export type OtherOwedRefund = components['schemas']['OtherOwedRefund'];
+export type OtherOwedRefundStatus = components['schemas']['OtherOwedRefundStatus'];
 export type OwedRefund = components['schemas']['OwedRefund'];
 export type OwedRefundStatus = components['schemas']['OwedRefundStatus'];
 export type OwedRefunds = components['schemas']['OwedRefunds'];

@@ -54,6 +54,35 @@ test("owed_refunds_have_their_status", async () => {
   assert.deepEqual(statuses, ["owed", "pending", "failed", "owed"]);
 });
 
+test("refund_of_an_order_that_was_moved_since_it_was_read_names_the_new_one", async () => {
+  const order = await serve(["sold", "moved"]).engine.order("ann", "b");
+  await assert.rejects(order.refund({ name: "bank" }), { code: "booking-state-conflict", detail: /moved to m;/ });
+});
+
+test("refund_names_what_the_provider_must_not_pay", async () => {
+  const otherOwedRefunds = [
+    { number: 1, amountMinor: 500, status: "DESK" },
+    { number: 2, amountMinor: 7, status: "WAITING" },
+  ];
+  const { engine, requests } = serve(["sold", booking("refunded", { otherOwedRefunds })]);
+  const { owed } = await (await engine.order("ann", "b")).refund({ name: "bank" });
+
+  const seen = owed.map(({ status, amount, payment }) => [status, amount, payment]);
+  assert.deepEqual(seen, [["desk", 500, ""], ["waiting", 7, ""]]);
+  assert.equal(requests.length, 2);
+});
+
+test("hold_that_is_over_is_not_extended", async () => {
+  const expired = booking("held", { status: "EXPIRED" });
+  const late = booking("held", { status: "EXPIRED", payment: { attempt: 1, state: "REFUND_DUE" } });
+  const order = await serve(["held", "held", expired, "released", "refunded", late]).engine.order("ann", "b");
+
+  assert.equal((await order.extend()).state, "held");
+  for (const code of ["booking-expired", ...Array(3).fill("booking-state-conflict")]) {
+    await assert.rejects(order.extend(), { code });
+  }
+});
+
 test("labels_of_a_venue_are_sent_verbatim", async () => {
   const { engine, requests } = serve([{ id: "v" }]);
   const hall = new NewVenue("Odeon", "UTC", { city: "Paris", country: "France" }).row("Stalls", "1-2", ["007"]);

@@ -155,7 +155,7 @@ async fn goal_of(
 /// Returns false if a chargeback of another date withholds the refund, or has lowered it since the saga planned it. The
 /// next checkout then plans it again.
 async fn is_payable(app: &App, refund: &Refund, facts: &ShopOrder) -> Result<bool, Problem> {
-    let owed = |order: &Order| order.owed.iter().find(|owed| owed.key == refund.key).cloned();
+    let owed = |order: &Order| order.payable.iter().find(|owed| owed.key == refund.key).cloned();
 
     let order = read_order(app, refund.order).await?;
     let planned = owed(&order);

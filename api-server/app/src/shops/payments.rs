@@ -183,7 +183,41 @@ impl OwedRefund {
                 _ => OwedRefundStatus::Owed,
             },
         };
-        order.owed.iter().filter(|it| it.amount > 0).map(view).collect()
+        order.payable.iter().filter(|it| it.amount > 0).map(view).collect()
+    }
+}
+
+/// DESK: the money was taken at the desk, so staff pay it back there. WAITING: it waits because of a chargeback on another
+/// date of the payment, and moves to `owedRefunds` when it can be paid.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+pub enum OtherOwedRefundStatus {
+    Desk,
+    Waiting,
+}
+
+/// A refund that the customer is owed, but that the shop must not pay through its provider.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct OtherOwedRefund {
+    /// The number of the refund in its booking.
+    number: u32,
+    amount_minor: u64,
+    status: OtherOwedRefundStatus,
+}
+
+impl OtherOwedRefund {
+    pub fn all(order: &Order) -> Vec<Self> {
+        let view = |refund: &engine::Refund| Self {
+            number: refund.number,
+            amount_minor: refund.amount,
+            status: match refund.state {
+                RefundState::Desk => OtherOwedRefundStatus::Desk,
+                _ => OtherOwedRefundStatus::Waiting,
+            },
+        };
+        let others = order.owed.iter().filter(|it| it.amount > 0 && !order.payable.contains(it));
+        others.map(view).collect()
     }
 }
 
@@ -232,9 +266,9 @@ impl CustomerOrder {
         mut order: Order,
         facts: ShopOrder,
     ) -> Result<Self, Problem> {
-        while !order.owed.is_empty() && has_links(&order.details, &order.details.ledger) {
+        while !order.payable.is_empty() && has_links(&order.details, &order.details.ledger) {
             match refunds::payable(app, &order.details).await? {
-                None => order.owed.clear(),
+                None => order.payable.clear(),
                 Some(current) if current.extras.refunds == order.details.extras.refunds => break,
                 Some(_) => order = read_order(app, order.id).await?,
             }

@@ -44,7 +44,7 @@ impl Filter {
                 Self::Attempts | Self::OpenAttempts if order.details.as_part().is_some() => false,
                 Self::Attempts => order.attempt.is_some(),
                 Self::OpenAttempts => is_open(order),
-                Self::OwedRefunds => !order.owed.is_empty(),
+                Self::OwedRefunds => !order.payable.is_empty(),
             }
     }
 }

@@ -11,7 +11,7 @@ use api_app::money::payment::refund_refusals;
 use api_app::money::tender::TenderKind;
 use api_app::orders::details;
 use api_app::orders::holds::NewHold;
-use api_app::shops::payments::{Attempt, CustomerOrder, OwedRefund, intent_of};
+use api_app::shops::payments::{Attempt, CustomerOrder, OtherOwedRefund, OwedRefund, intent_of};
 use api_app::tickets::people::PersonView;
 use api_base::money::Amount;
 use api_base::problem::Problem;
@@ -49,7 +49,7 @@ pub(crate) struct BookingView {
     pub(crate) booking_reference: String,
     event_id: String,
     user_id: String,
-    /// The buyer's id in the organisation's own shop. Only orders of that shop have this field and the next four.
+    /// The buyer's id in the organisation's own shop. Only orders of that shop have this field and the next five.
     #[serde(skip_serializing_if = "Option::is_none")]
     customer: Option<String>,
     /// The shop's own order number.
@@ -63,6 +63,9 @@ pub(crate) struct BookingView {
     /// Refunds that the shop has to pay through its provider, and then settle.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     owed_refunds: Vec<OwedRefund>,
+    /// The rest of what the customer is still owed. All money has gone back only if both lists are missing.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    other_owed_refunds: Vec<OtherOwedRefund>,
     /// The customer's orders for other dates that have the same `reference`, and have not ended unpaid. Only in the
     /// answer to `GET /organisations/{organisationId}/orders/{reference}`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -267,6 +270,7 @@ impl BookingView {
             metadata: None,
             payment: None,
             owed_refunds: Vec::new(),
+            other_owed_refunds: Vec::new(),
             shares_reference_with: Vec::new(),
             buyer: None,
             status: BookingStatus::of(booking.state),
@@ -472,6 +476,7 @@ pub(crate) async fn customer_order_view(
     Ok(BookingView {
         payment: Attempt::latest(&order, &facts).map(Box::new),
         owed_refunds: OwedRefund::all(&order, &facts),
+        other_owed_refunds: OtherOwedRefund::all(&order),
         payment_id: view.payment_id.map(|stored| intent_of(&order).unwrap_or(stored)),
         buyer: view
             .buyer

@@ -629,7 +629,10 @@ async fn check_refund_of_disputed_shop_order(version: ClusterVersion, told: &[u6
     http!(server, "shop" POST "/bookings/{lead}/attempts/1/confirm" => 200);
 
     http!(server, "sue" POST "/bookings/{part}/chargebacks" {"reference": "c", "amount": 60, "reason": "r"} => 200);
-    http!(server, "sue" POST "/bookings/{part}/refund" {"reason": "ill"} => 200);
+    let waiting = if told.is_empty() { vec!["WAITING"] } else { Vec::new() };
+    let refunded = http!(server, "sue" POST "/bookings/{part}/refund" {"reason": "ill"} => 200);
+    let others = refunded.at("/otherOwedRefunds").as_array().into_iter().flatten();
+    assert_eq!(Vec::from_iter(others.map(|it| it["status"].as_str().unwrap())), waiting);
     let changes = server.cluster.changes(0).await;
     Dispatcher::new(server.app.clone()).changes(ShardId(0), &changes).await.unwrap();
     let calls = receiver.calls();

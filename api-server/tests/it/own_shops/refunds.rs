@@ -1,7 +1,7 @@
 //! A refund that the shop has not settled may have been paid all the same.
 
 use super::{HOUR_MS, open};
-use crate::harness::Server;
+use crate::harness::{Server, cash};
 
 const OWED: &str = "/organisations/me/owed-refunds";
 
@@ -56,4 +56,21 @@ async fn chargeback_replaces_an_unsettled_refund_only_if_the_provider_refused_it
     http!(server, "sue" POST "{booking}/chargebacks" {..chargeback.clone(), "providerRefused": true} => 200);
     http!(server, "sue" POST "{booking}/chargebacks" with chargeback => 200, .chargebacks len 1);
     http!(server, "shop" GET OWED => .refunds[*].amountMinor == [5000]);
+}
+
+#[tokio::test]
+async fn refund_names_the_part_that_the_desk_owes_and_never_gives_it_to_the_provider() {
+    let (server, shop, _) = open().await;
+    let (sold, seats) = (shop.sell(&server, 1).await, server.seats(&shop.event).await);
+    http!(server, "sue" POST "/bookings/{sold}/exchange" {"seatIds": [seats[3]], "paid": cash(170)} => 200);
+
+    let at_desk = serde_json::json!([{"number": 1, "amountMinor": 17_000, "status": "DESK"}]);
+    http!(server, "sue" POST "/bookings/{sold}/refund" {"reason": "rain"}
+        => 200, .owedRefunds[*].amountMinor == [8_000], .otherOwedRefunds == at_desk);
+    http!(server, "shop" POST "/bookings/{sold}/refunds/0/settle" {"reference": "re-1"}
+        => 200, json omits "owedRefunds", .otherOwedRefunds == at_desk);
+    http!(server, "shop" GET OWED => .refunds len 0);
+
+    http!(server, "sue" POST "/bookings/{sold}/refunds/1/settle" {"reference": "till"}
+        => 200, json omits "otherOwedRefunds");
 }

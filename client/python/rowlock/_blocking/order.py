@@ -9,7 +9,7 @@ from typing import Literal, Self
 from .. import schema
 from .._attempts import Attempt, Step
 from .._errors import InDoubt, NotDone, Refused, RowlockError, log, refusal
-from .._provider import Provider, Refund
+from .._provider import Provider, Refund, RefundState
 from .._requests import Json, Key
 from .._seats import Seat, booked_seat_of
 from .checkout import Checkout, require_usable
@@ -25,7 +25,7 @@ STATES: dict[str, State] = {
     "EXPIRED": "expired",
     "REFUNDED": "refunded",
 }
-REFUND_STATUSES: dict[str, Literal["owed", "pending", "failed"]] = {"PENDING": "pending", "FAILED": "failed"}
+REFUND_STATUSES: dict[str, RefundState] = {"PENDING": "pending", "FAILED": "failed"}
 # These refusals say that the open payment is for another purchase, and that this call has not led to its charge.
 MISMATCHES = ("amount-mismatch", "payment-in-progress")
 
@@ -35,6 +35,11 @@ def refund_of(owed: schema.OwedRefund, order: schema.Booking) -> Refund:
     return Refund(
         owed["key"], order["bookingId"], owed["number"], owed["intent"], owed["amountMinor"], order["currency"], status
     )
+
+
+def other_refund_of(owed: schema.OtherOwedRefund, order: schema.Booking) -> Refund:
+    status: RefundState = "desk" if owed["status"] == "DESK" else "waiting"
+    return Refund("", order["bookingId"], owed["number"], "", owed["amountMinor"], order["currency"], status)
 
 
 @dataclass(frozen=True)
@@ -83,7 +88,7 @@ class Order:
     - `total`, in minor units of `currency`.
     - `expires_at`: the end of the hold.
     - `attempt`: the latest `Attempt` to pay, if any, with the reason for a decline.
-    - `owed`: the refunds that your provider has yet to pay, each with its `status`.
+    - `owed`: all refunds that are not paid yet. Each one's `status` says who has to act.
     - `moved_to`: the id of the order to which the box office has moved places, if any.
     - `details`: the API's whole `schema.Booking`, with the tickets of a paid order.
     """
@@ -107,7 +112,8 @@ class Order:
                 last["attempt"], is_open, last.get("provider"), last.get("intent"), last.get("reason")
             )
         self.owed = [refund_of(it, details) for it in details.get("owedRefunds") or []]
-        """Refunds that your provider has yet to pay. `recover` pays them."""
+        """All refunds that are not paid yet. `recover` pays those that are your provider's."""
+        self.owed += [other_refund_of(it, details) for it in details.get("otherOwedRefunds") or []]
         moves = details.get("movedTo")
         self.moved_to = moves[-1]["bookingId"] if moves else None
         self.details = details
@@ -155,10 +161,20 @@ class Order:
     def extend(self) -> "Order":
         """Restarts the hold's timer, once. Raises `Refused` with `booking-expired` or `booking-state-conflict`."""
         request = self._client._build("POST", f"{self._path}/extend", key=Key.of(f"{self.id}:extend"))
-        return self._client._call(request, self._finish)
+
+        # The server accepts a repeat whatever has become of the hold.
+        def require_seats(details: schema.Booking) -> "Order":
+            order = self._of(details)
+            if order.state == "expired":
+                raise refusal(409, "booking-expired", "the hold has expired")
+            if order.state in ("released", "refund-due", "refunded"):
+                raise refusal(409, "booking-state-conflict", f"the order is {order.state}")
+            return order
+
+        return self._client._call(request, require_seats)
 
     def refund(self, provider: Provider) -> "Order":
-        """Frees all places, and pays their money back. Until the provider has paid it, the refund stays in `owed`.
+        """Frees all places, and pays their money back. What has not gone back yet stays in `owed`.
 
         Raises `Refused` with `booking-state-conflict` if the order is not paid or was moved, or `not-allowed` if it was
         paid elsewhere.
@@ -224,7 +240,7 @@ class Order:
         def pay_back(details: schema.Booking) -> "Order":
             refunded = self._of(details)
             # If the order was moved after it was read, the request has found nothing to refund.
-            if refunded.moved_to != self.moved_to and not refunded.owed:
+            if refunded.moved_to != self.moved_to and not details.get("owedRefunds"):
                 refunded._refuse_if_moved()
             return refunded._pay_owed(provider)
 
@@ -236,7 +252,7 @@ class Order:
             raise refusal(409, "booking-state-conflict", f"the order was moved; refund {self.moved_to} instead")
 
     def _pay_owed(self, provider: Provider) -> "Order":
-        if not (self.owed and self._is_paid_at(provider)):
+        if not (self.details.get("owedRefunds") and self._is_paid_at(provider)):
             return self
 
         try:

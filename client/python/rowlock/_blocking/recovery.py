@@ -90,7 +90,7 @@ class Recovery:
 
         others = paid.others if paid.kind in ("sold", "declined") else []
         for order in (paid.order, *others):
-            self.record(order.id, "open" if order.owed else LISTS.get(paid.kind, "open"))
+            self.record(order.id, "open" if order.details.get("owedRefunds") else LISTS.get(paid.kind, "open"))
             self.orders[order.id] = order
 
     def refund_late_charge(self, charge: schema.LateCharge) -> None:

@@ -99,7 +99,7 @@ impl Checkout {
         if !self.order.needs_recovery(&self.provider) {
             return Ok(Next::Nothing);
         }
-        if !self.order.owed.is_empty() {
+        if !self.order.payable.is_empty() {
             return Box::pin(self.pay_refunds()).await;
         }
 
@@ -127,7 +127,7 @@ impl Order {
     pub(in crate::engine) fn needs_recovery(&self, provider: &str) -> bool {
         let is_open = is_in_payment(&self.details) && self.details.pending_move().is_none();
         match self.payment_at(provider) {
-            Some(_) => is_open || !self.owed.is_empty(),
+            Some(_) => is_open || !self.payable.is_empty(),
             None => is_open && attached_intent_id(&self.details.intent).is_none(),
         }
     }

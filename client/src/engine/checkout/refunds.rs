@@ -25,7 +25,7 @@ impl Checkout {
     /// Asks the provider for the next owed refund, or ends the checkout.
     pub(super) async fn pay_refunds(&mut self) -> Result<Next, Error> {
         for order in self.paid_orders().await? {
-            for refund in &order.owed {
+            for refund in &order.payable {
                 let id = RefundId { order: order.id, number: refund.number };
                 if self.progress.tried.contains(&id) {
                     continue;
@@ -64,7 +64,7 @@ impl Checkout {
     ) -> Result<Next, Error> {
         let orders = self.paid_orders().await?;
         let order = orders.iter().find(|order| order.id == id.order);
-        let owed = order.and_then(|order| order.owed.iter().find(|it| it.number == id.number));
+        let owed = order.and_then(|order| order.payable.iter().find(|it| it.number == id.number));
 
         // Another checkout may have been faster.
         let owed = owed.filter(|refund| refund.state != RefundState::Pending);
@@ -190,7 +190,7 @@ impl Checkout {
                 }
             }
 
-            for refund in &order.owed {
+            for refund in &order.payable {
                 if let Some(reference) = order.details.ledger.pending_refund(refund.number)
                     && let Some(status) = payment.refund_status(reference)
                 {

@@ -27,7 +27,7 @@ pub(super) fn deduction(payment: &PaymentDetails, orders: &[Order], of: RefundId
     let mut used = orders.iter().map(|order| used_by_settled(payment, order)).sum::<u64>();
     let mut waiting = Vec::new();
     for order in orders {
-        for refund in &order.owed {
+        for refund in &order.payable {
             let pending = order.details.ledger.pending_refund(refund.number);
             let mut listed = payment.refunds.iter().filter(|it| it.status != RefundStatus::Failed);
             let is_sent = |it: &&RefundDetails| {

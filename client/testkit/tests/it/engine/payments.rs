@@ -1,5 +1,7 @@
 //! Each test ends with charges less refunds equal to the seats sold.
 
+use rowlock_client::types::{Cart, DirectSale, ExchangeOrder, Tender};
+
 use super::*;
 
 fn declined() -> Status {
@@ -288,6 +290,28 @@ async fn refund_that_is_repeated_pays_once_and_the_order_is_no_longer_sold() {
         assert_eq!(order.refund(&bank).await.unwrap().owed, []);
     }
     assert_eq!((told(order.pay(&bank).await), shop.balance(&bank).await), ("refunded", 0));
+}
+
+#[tokio::test]
+async fn refund_leaves_what_the_desk_took_in_owed_and_recover_ignores_it() {
+    let (shop, bank) = (Shop::open().await, Bank::new(Status::Charged));
+    let order = shop.request("first").seat("Stalls", "A", "1").area("Pit", 1).await.unwrap();
+    assert_eq!(told(order.pay(&bank).await), "sold");
+
+    // The free standing place becomes a seat, for cash.
+    let (reference, reason) = ("till-1".to_owned(), String::new());
+    let paid = Some(DirectSale { tender: Tender::Cash, amount: PRICE, reference, reason });
+    let take = Cart { seats: vec![1], ..Cart::default() };
+    let exchange = ExchangeOrder { give: vec![1], take, paid, ..ExchangeOrder::default() };
+    let client = shop.engine.client();
+    client.exchange_places(order.id, order.event, exchange, CLUSTER, request_key()).await.unwrap();
+
+    for _ in 0..2 {
+        let owed = order.refund(&bank).await.unwrap().owed;
+        let owed = Vec::from_iter(owed.iter().map(|it| (it.state, it.amount, it.payment.as_str())));
+        assert_eq!((owed, bank.balance()), (vec![(RefundState::Desk, PRICE, "")], 0));
+    }
+    assert_eq!(shop.recover(&bank).await, Recovered::default());
 }
 
 #[tokio::test]

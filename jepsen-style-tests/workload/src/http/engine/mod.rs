@@ -396,7 +396,7 @@ impl<'a> TrackedOrder<'a> {
         let (start_ns, deadline) = (self.shared.env.clock.now_ns(), Instant::now() + REPEAT_MAX);
         let end = loop {
             match Box::pin(call()).await {
-                Ok(Some(order)) if order.owed.is_empty() => break End::Done(order),
+                Ok(Some(order)) if order.payable.is_empty() => break End::Done(order),
                 Err(engine::Error::Ended(order)) => break End::Done(*order),
                 Err(engine::Error::Refused(it)) => break End::Refused(it.code.as_str().to_owned()),
                 _ if Instant::now() >= deadline => break End::Unknown,
