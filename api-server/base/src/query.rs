@@ -83,6 +83,15 @@ impl Query {
         Ok(limit)
     }
 
+    /// Returns the position from which a list continues; `None` for its first page.
+    pub fn cursor<T: FromStr>(&self) -> Result<Option<T>, Problem> {
+        self.get("cursor").map(str::parse).transpose().map_err(|_| Self::unknown_cursor())
+    }
+
+    pub fn unknown_cursor() -> Problem {
+        Problem::field("cursor", "must be the nextCursor of an earlier answer")
+    }
+
     /// Returns a parameter that is `true` or `false`; false if it is missing.
     pub fn flag(&self, name: &str) -> Result<bool, Problem> {
         match self.get(name) {

@@ -10,6 +10,7 @@ pub mod money;
 pub mod openapi;
 pub mod orders;
 pub mod organisations;
+mod paging;
 pub mod places;
 mod resources;
 pub mod schema;

@@ -553,9 +553,7 @@ impl Server {
         let mut pages = vec![http!(self, who GET path => 200)];
         loop {
             let last = &pages[pages.len() - 1];
-            let cursor =
-                last.at("/nextCursor").as_str().or(last.at("/pagination/nextCursor").as_str());
-            let Some(cursor) = cursor else { return pages };
+            let Some(cursor) = last.at("/nextCursor").as_str() else { return pages };
             pages.push(http!(self, who GET "{path}&cursor={cursor}" => 200));
         }
     }

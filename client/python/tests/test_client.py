@@ -83,6 +83,12 @@ class Retries(TestCase):
         self.assertEqual(([next(items), next(items)], server.urls), ([1, 2], ["/x"]))
         self.assertEqual((list(items), server.urls), ([3], ["/x", "/x?cursor=c"]))
 
+    def test_later_pages_keep_the_filters_and_drop_the_start(self):
+        for path, query in (("/x", {"q": "a", "page": 2}), ("/x?q=a&after=7", None)):
+            server = self.server([{"items": [1], "nextCursor": "c"}, {"items": [2]}])
+            self.assertEqual(list(server.engine.client.pages(path, "items", query)), [1, 2])
+            self.assertEqual(server.urls[1], "/x?q=a&cursor=c")
+
 
 class AsyncRetries(Retries):
     server = AsyncServer

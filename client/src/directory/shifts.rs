@@ -21,6 +21,9 @@ use crate::model::types::Answered;
 use crate::transport::client::Client;
 use crate::transport::wire::{FromWire, IntoWire, case, done};
 
+/// The most shifts that a node sends in one answer.
+const PAGE_SHIFTS: usize = 1_000;
+
 /// Sums of a seller's clerks, by clerk and currency.
 pub type Tills = BTreeMap<(UserId, String), Till>;
 
@@ -110,8 +113,34 @@ impl Client {
         self.write(seller.slot(), CLUSTER, key, command, done).await
     }
 
-    /// Returns the shifts of one clerk, or of all, that were opened in this period: the newest first, 1,000 at most.
+    /// Returns the shifts of one clerk, or of all, that were opened in this period: the newest first.
     pub async fn shifts(
+        &self,
+        seller: OrganisationId,
+        clerk: Option<UserId>,
+        mut opened_ms: Range<u64>,
+    ) -> Result<Answered<Vec<Shift>>, Error> {
+        let mut all = Vec::new();
+        loop {
+            let Answered { value: mut page, at } =
+                self.newest_shifts(seller, clerk, opened_ms.clone()).await?;
+            let Some(oldest_ms) = page.get(PAGE_SHIFTS - 1).map(|shift| shift.opened_ms) else {
+                all.append(&mut page);
+                return Ok(Answered { value: all, at });
+            };
+
+            // A full page may end amid the shifts of one millisecond, so the next page reads those again. If it has no
+            // others, that would never end.
+            let newer = page.partition_point(|shift| shift.opened_ms > oldest_ms);
+            if newer > 0 {
+                page.truncate(newer);
+            }
+            opened_ms.end = oldest_ms + u64::from(newer > 0);
+            all.append(&mut page);
+        }
+    }
+
+    async fn newest_shifts(
         &self,
         seller: OrganisationId,
         clerk: Option<UserId>,

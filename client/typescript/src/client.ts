@@ -189,7 +189,8 @@ export class Client {
       const page: Record<string, T[]> & { nextCursor?: string } = await this.request("GET", path, { query });
       if (!page[field]) throw new TypeError(`${path} has no list "${field}"`);
       yield* page[field];
-      query = { ...query, cursor: page.nextCursor };
+      // `page` and `after` only say where to begin, and the server refuses them beside a cursor.
+      query = { ...query, page: undefined, after: undefined, cursor: page.nextCursor };
     } while (query.cursor);
   }
 
@@ -197,9 +198,11 @@ export class Client {
   async call<A, T>(call: Call, finish: (answer: A) => T | Promise<T>): Promise<T> {
     const { method, key = Key.of(randomUUID()) } = call;
     if (!(key instanceof Key)) throw new TypeError("make the key with Key.of(text)");
-    const query = Object.entries(call.query ?? {}).filter(([, value]) => value != null);
+    const [route, ...inPath] = call.path.split("?");
+    const given = { ...Object.fromEntries(new URLSearchParams(inPath.join("?"))), ...call.query };
+    const query = Object.entries(given).filter(([, value]) => value != null);
     const search = query.map(([name, value]) => `${name}=${encodeURIComponent(String(value))}`).join("&");
-    const path = search ? `${call.path}?${search}` : call.path;
+    const path = search ? `${route}?${search}` : call.path;
     const body = JSON.stringify(call.body);
     if (!path.startsWith("/")) throw new TypeError("the path must begin with a slash");
     if (body && method === "GET") throw new TypeError("a GET has no body; use query");

@@ -19,6 +19,15 @@ for (const [name, script, outcome] of cases("retries.txt")) {
   });
 }
 
+test("later_pages_keep_the_filters_and_drop_the_start", async () => {
+  for (const [path, query] of [["/x", { q: "a", page: 2 }], ["/x?q=a&after=7", undefined]]) {
+    const { engine, requests } = serve([{ items: [1], nextCursor: "c" }, { items: [2] }]);
+    const items = [];
+    for await (const item of engine.client.pages(path, "items", query)) items.push(item);
+    assert.deepEqual([items, requests[1].path], [[1, 2], "/x?q=a&cursor=c"]);
+  }
+});
+
 test("retry_after_as_a_date_is_respected", async () => {
   await assert.rejects(serve(["429+Fri, 01 Jan 2100 00:00:00 GMT", "ok"]).engine.event("e"), NotDone);
 });

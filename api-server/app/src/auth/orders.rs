@@ -24,7 +24,7 @@ use api_base::problem::Problem;
 use api_domain::owner::{Owner, StoredOrder, buyer_email};
 use api_domain::places::place_count;
 use rowlock_client::types::{Booking, BookingId, BookingState, Event, TicketId, UserId};
-use rowlock_client::user_lists::Listing;
+use rowlock_client::user_lists::{Listing, ListingAge};
 use rowlock_client::{Answered, Error, subject};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::version::ClusterVersion;
@@ -251,8 +251,11 @@ pub async fn bookings_of_address(
     email: &str,
     count_max: usize,
 ) -> Result<Vec<(Listing, StoredOrder)>, Problem> {
-    let is_current = |order: &StoredOrder| order.state.was_paid() || order.state.owns_seats();
-    Box::pin(find_by_address(app, email, count_max, is_current)).await
+    Box::pin(find_by_address(app, email, None, count_max, is_current)).await
+}
+
+fn is_current(order: &StoredOrder) -> bool {
+    order.state.was_paid() || order.state.owns_seats()
 }
 
 /// Like [`bookings_of_address`], with the renewals that have ended unpaid, since they have personal data too.
@@ -261,13 +264,14 @@ pub(crate) async fn all_bookings_of_address(
     email: &str,
     count_max: usize,
 ) -> Result<Vec<(Listing, StoredOrder)>, Problem> {
-    Box::pin(find_by_address(app, email, count_max, |_| true)).await
+    Box::pin(find_by_address(app, email, None, count_max, |_| true)).await
 }
 
 /// Reads each listed booking, since the list keeps those whose address was corrected or deleted.
 async fn find_by_address(
     app: &App,
     email: &str,
+    after: Option<ListingAge>,
     count_max: usize,
     wanted: fn(&StoredOrder) -> bool,
 ) -> Result<Vec<(Listing, StoredOrder)>, Problem> {
@@ -276,7 +280,9 @@ async fn find_by_address(
 
     // Renewals are read first, so that one that is paid meanwhile is in at least one of the two readings.
     let mut found = Vec::new();
-    for listing in app.inventory.unpaid_listings(guest).await? {
+    let unpaid = app.inventory.unpaid_listings(guest).await?;
+    let first = unpaid.partition_point(|it| after.is_some_and(|after| it.age() >= after));
+    for listing in unpaid.into_iter().skip(first) {
         if found.len() >= count_max {
             break;
         }
@@ -290,7 +296,7 @@ async fn find_by_address(
         }
     }
 
-    found.extend(listed_bookings(app, guest, count_max, has_address).await?);
+    found.extend(listed_after(app, guest, after, count_max, has_address).await?);
     found.sort_by_key(|(listing, _)| Reverse(listing.age()));
     found.dedup_by_key(|(listing, _)| listing.booking);
     found.truncate(count_max);
@@ -304,7 +310,17 @@ pub async fn listed_bookings(
     count_max: usize,
     wanted: impl Fn(&StoredOrder) -> bool,
 ) -> Result<Vec<(Listing, StoredOrder)>, Problem> {
-    let (mut found, mut after) = (Vec::new(), None);
+    listed_after(app, user, None, count_max, wanted).await
+}
+
+async fn listed_after(
+    app: &App,
+    user: UserId,
+    mut after: Option<ListingAge>,
+    count_max: usize,
+    wanted: impl Fn(&StoredOrder) -> bool,
+) -> Result<Vec<(Listing, StoredOrder)>, Problem> {
+    let mut found = Vec::new();
     loop {
         let page = app.inventory.user_list(user, after, 0, PAGE_BOOKINGS).await?.value;
         after = page.items.last().map(Listing::age).filter(|_| page.more);
@@ -337,22 +353,36 @@ pub async fn verified_email(app: &App, user: UserId) -> Result<Answered<Option<S
     }
 }
 
-/// Returns the guest bookings that were made with the caller's verified email address, each with its token. They are all
-/// paid, unless `includes_renewals`.
+/// A page of guest bookings, the newest first.
+#[derive(Debug, Default)]
+pub struct GuestBookings {
+    /// Each has its token.
+    pub bookings: Vec<(Listing, String)>,
+    /// The position after which the next page begins; `None` on the last page.
+    pub next: Option<ListingAge>,
+}
+
+/// Returns a page of the guest bookings that were made with the caller's verified email address. They are all paid, unless
+/// `includes_renewals`.
 pub async fn guest_bookings_of_account(
     app: &App,
     caller: &Caller,
-    count_max: u32,
+    after: Option<ListingAge>,
+    limit: usize,
     includes_renewals: bool,
-) -> Result<Answered<Vec<(Listing, String)>>, Problem> {
+) -> Result<Answered<GuestBookings>, Problem> {
     let Answered { value: email, at } = verified_email(app, caller.user).await?;
-    let Some(email) = email else { return Ok(Answered { value: Vec::new(), at }) };
-    let found = if includes_renewals {
-        bookings_of_address(app, &email, count_max as usize).await?
-    } else {
-        let is_paid = |order: &StoredOrder| order.state.was_paid();
-        Box::pin(find_by_address(app, &email, count_max as usize, is_paid)).await?
-    };
+    let Some(email) = email else { return Ok(Answered { value: GuestBookings::default(), at }) };
+
+    // One more booking tells whether there is another page.
+    let wanted: fn(&StoredOrder) -> bool =
+        if includes_renewals { is_current } else { |order| order.state.was_paid() };
+    let mut found = Box::pin(find_by_address(app, &email, after, limit + 1, wanted)).await?;
+    let has_more = found.len() > limit;
+    found.truncate(limit);
+    let next = found.last().filter(|_| has_more).map(|(listing, _)| listing.age());
+
     let with_token = |(listing, order)| Some((listing, current_token(app, &order)?));
-    Ok(Answered { value: found.into_iter().filter_map(with_token).collect(), at })
+    let bookings = found.into_iter().filter_map(with_token).collect();
+    Ok(Answered { value: GuestBookings { bookings, next }, at })
 }

@@ -58,7 +58,8 @@ pub struct Listed {
 }
 
 impl Overview {
-    /// Reads a page, counted from 1. The first also has the guest orders: by the account's address, and by `tokens`.
+    /// Reads a page, counted from 1. Each has its share of the guest orders with the account's address, and the first
+    /// also those of `tokens`.
     pub async fn read(
         app: &App,
         account: Option<&Caller>,
@@ -81,15 +82,16 @@ impl Overview {
                     if it.buyer { Relation::Buyer } else { Relation::Holder(caller.user) };
                 overview.add(app, it.booking, relation).await?;
             }
-            if page == 1 {
-                let guest =
-                    orders::guest_bookings_of_account(app, caller, PAGE_BOOKINGS, true).await?;
-                for (listing, token) in guest.value {
-                    // An order of the account may name its address too.
-                    let is_own = |it: &Listed| matches!(it.relation, Relation::Buyer);
-                    if !overview.orders.iter().any(|it| it.id == listing.booking && is_own(it)) {
-                        overview.add(app, listing.booking, Relation::Link(token)).await?;
-                    }
+
+            let limit = page as usize * PAGE_BOOKINGS as usize;
+            let guest =
+                orders::guest_bookings_of_account(app, caller, None, limit, true).await?.value;
+            overview.has_more |= guest.next.is_some();
+            for (listing, token) in guest.bookings.into_iter().skip(skip as usize) {
+                // An order of the account may name its address too.
+                let is_own = |it: &Listed| matches!(it.relation, Relation::Buyer);
+                if !overview.orders.iter().any(|it| it.id == listing.booking && is_own(it)) {
+                    overview.add(app, listing.booking, Relation::Link(token)).await?;
                 }
             }
         }

@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::paging::Paging;
 use crate::schema::values;
 use crate::views::author::AuthorView;
 
@@ -162,10 +163,24 @@ impl ApiKeyView {
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct ApiKeysView {
-    pub(crate) api_keys: Vec<ApiKeyView>,
+    api_keys: Vec<ApiKeyView>,
     /// Only for an organisation: whether a new key needs a password or a recent sign-in.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) require_password: Option<bool>,
+    require_password: Option<bool>,
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
+}
+
+impl ApiKeysView {
+    pub(crate) fn of(
+        all: Vec<ApiKeyView>,
+        require_password: Option<bool>,
+        paging: &Paging,
+    ) -> Result<Self, Problem> {
+        let (api_keys, next_cursor) = paging.page(all, |key| key.id.clone())?;
+        Ok(Self { api_keys, require_password, next_cursor })
+    }
 }
 
 /// Create an API key.
@@ -195,14 +210,18 @@ pub(crate) async fn create(call: Call, mut body: Json<NewApiKey>) -> Result<Resp
 ///
 /// The keys themselves are only shown when they are created.
 #[utoipa::path(get, path = "/users/me/api-keys", tag = "accounts",
+    params(Paging),
     responses((status = 200, description = "All of them", body = ApiKeysView)))]
-pub(crate) async fn list(Call { app, caller, .. }: Call) -> Result<Response, Problem> {
-    list_response(&app, caller.user).await
+pub(crate) async fn list(
+    Call { app, caller, .. }: Call,
+    paging: Paging,
+) -> Result<Response, Problem> {
+    list_response(&app, caller.user, &paging).await
 }
 
-async fn list_response(app: &App, user: UserId) -> Result<Response, Problem> {
+async fn list_response(app: &App, user: UserId, paging: &Paging) -> Result<Response, Problem> {
     let api_keys = ApiKeyView::list(KeyRing::of_user(app, user).await?.list(app).await?);
-    Ok(reply::json(StatusCode::OK, &ApiKeysView { api_keys, require_password: None }))
+    Ok(reply::json(StatusCode::OK, &ApiKeysView::of(api_keys, None, paging)?))
 }
 
 /// Revoke an API key.
@@ -218,13 +237,14 @@ pub(crate) async fn revoke(call: Call, Path(id): Path<String>) -> Result<Respons
 ///
 /// For administrators.
 #[utoipa::path(get, path = "/users/{userId}/api-keys", tag = "accounts",
-    params(("userId" = String, Path, description = "An id, or the subject of a token")),
+    params(("userId" = String, Path, description = "An id, or the subject of a token"), Paging),
     responses((status = 200, description = "All of them", body = ApiKeysView)))]
 pub(crate) async fn list_of_user(
     call: Call,
     Path(user): Path<String>,
+    paging: Paging,
 ) -> Result<Response, Problem> {
-    list_response(&call.app, subject::user_id(&user)).await
+    list_response(&call.app, subject::user_id(&user), &paging).await
 }
 
 /// Revoke an API key of a user.

@@ -11,6 +11,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::paging::Paging;
 
 endpoints! {
     list: SignedIn, NoKeys, NoBody, Safe;
@@ -44,20 +45,28 @@ impl IdentityView {
 }
 
 #[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
 #[schema(as = Identities)]
 struct IdentitiesView {
     identities: Vec<IdentityView>,
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
 }
 
 /// List my OpenID Connect identities.
 ///
 /// Each of them can sign in to the account without its password.
 #[utoipa::path(get, path = "/users/me/identities", tag = "accounts",
+    params(Paging),
     responses((status = 200, description = "All of them, the oldest first", body = IdentitiesView)))]
-pub(crate) async fn list(Call { app, caller, .. }: Call) -> Result<Response, Problem> {
-    let identities =
-        identities::list(&app, caller.user).await?.into_iter().map(IdentityView::of).collect();
-    Ok(reply::json(StatusCode::OK, &IdentitiesView { identities }))
+pub(crate) async fn list(
+    Call { app, caller, .. }: Call,
+    paging: Paging,
+) -> Result<Response, Problem> {
+    let all = identities::list(&app, caller.user).await?.into_iter().map(IdentityView::of);
+    let (identities, next_cursor) = paging.page(all, |identity| identity.id.clone())?;
+    Ok(reply::json(StatusCode::OK, &IdentitiesView { identities, next_cursor }))
 }
 
 /// Remove an OpenID Connect identity.

@@ -24,6 +24,7 @@ use utoipa::ToSchema;
 use crate::endpoint::endpoints;
 use crate::events::details::{EventView, response_with_warnings};
 use crate::events::staff_events::PlacesView;
+use crate::paging::Paging;
 use crate::schema::values;
 
 endpoints! {
@@ -47,6 +48,9 @@ struct DatesView {
     #[serde(skip_serializing_if = "Option::is_none")]
     next_event_id: Option<String>,
     dates: Vec<DateView>,
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -72,10 +76,12 @@ struct DateView {
 /// An event that is in no run lists itself. Drafts are shown only to their managers. A date drops out thirty days after
 /// it took place. The list comes from the search index, which lags slightly.
 #[utoipa::path(get, path = "/events/{eventId}/dates", tag = "events",
+    params(Paging),
     responses((status = 200, description = "The dates, in order", body = DatesView)))]
 pub(crate) async fn list(
     call: Call<Option<Caller>>,
     Path(id): Path<String>,
+    paging: Paging,
 ) -> Result<Response, Problem> {
     let id = find::event_id(&id)?;
     let VisibleDates { dates, time_zone, url, sees_places } = runs::list(&call, id).await?;
@@ -89,11 +95,14 @@ pub(crate) async fn list(
     };
     let run_id = call.app.index.run_of(id).map(|run| run.to_string());
     let next_event_id = runs::public::next_date(&dates).map(|it| it.id.to_string());
+    // A date that is moved has another position, so its time is part of its key.
+    let (dates, next_cursor) = paging.page(dates, |it| format!("{} {}", it.id, it.date_ms))?;
     let view = DatesView {
         run_id,
         run_url: url,
         next_event_id,
         dates: dates.into_iter().map(view).collect(),
+        next_cursor,
     };
     Ok(with_age(reply::json(StatusCode::OK, &view), call.app.index.age()))
 }

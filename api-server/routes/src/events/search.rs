@@ -35,6 +35,9 @@ struct SearchView {
     /// True if no event matched the words exactly, so that the results are for similar words.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     typos_allowed: bool,
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
 }
 
 /// Fields of a search result that are not in the event's pre-rendered card.
@@ -94,7 +97,7 @@ pub(crate) struct Pagination {
     #[serde(skip_serializing_if = "Option::is_none")]
     page: Option<usize>,
     pages: usize,
-    /// Send this value as `cursor` to get the next page. Missing on the last page.
+    /// The same as the answer's `nextCursor`.
     #[serde(skip_serializing_if = "Option::is_none")]
     next_cursor: Option<String>,
 }
@@ -119,6 +122,7 @@ impl SearchView {
             pagination: Pagination::of(found, search_query),
             facets: found.facets.as_ref().map(FacetsView::of),
             typos_allowed: found.typos,
+            next_cursor: found.next.clone(),
         }
     }
 }

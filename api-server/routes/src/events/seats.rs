@@ -23,6 +23,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::paging::Paging;
 use crate::places::areas::{self, AreaView};
 use crate::schema::values;
 
@@ -34,13 +35,16 @@ endpoints! {
 #[serde(rename_all = "camelCase")]
 struct SeatsView<'a> {
     seats: Vec<SeatView<'a>>,
-    /// Standing areas, in the order of the map. Empty if a filter is given.
+    /// Standing areas, in the order of the map. Empty if a filter is given, and on pages after the first.
     areas: Vec<AreaView<'a>>,
     /// Changes with the seating plan.
     seat_map_hash: String,
     /// Changes with the price of any category.
     #[schema(required = false)]
     prices_hash: String,
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -83,6 +87,7 @@ struct Listing<'a> {
     section: Option<&'a str>,
     status: Option<SeatState>,
     has_details: bool,
+    paging: &'a Paging,
 }
 
 impl Listing<'_> {
@@ -99,18 +104,20 @@ impl Listing<'_> {
         ("status" = Option<values::SeatStatus>, Query, description = "Only seats in this state"),
         ("details" = Option<bool>, Query, description = "Add each seat's position and category"),
         ("maxAge" = Option<u32>, Query, maximum = 3600, description = "The answer may be so many seconds old. \
-            It comes at once then, also while nothing can be sold. The header `Rowlock-Age-Ms` says how old it is")),
+            It comes at once then, also while nothing can be sold. The header `Rowlock-Age-Ms` says how old it is"), Paging),
     responses((status = 200, description = "The seats, in the order of the map", body = SeatsView<'_>)))]
 pub(crate) async fn list(
     Call { app, caller, .. }: Call<Option<Caller>>,
     Path(id): Path<String>,
     query: Query,
+    paging: Paging,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
     let listing = Listing {
         section: query.get("section"),
         status: query.get("status").map(parse_state).transpose()?,
         has_details: query.flag("details")?,
+        paging: &paging,
     };
     let age = MaxAge::from_query(&query)?.unwrap_or(MaxAge::CURRENT);
     let found = seats::find(&age.reads(&app, find::event_id(&id)?), caller.as_ref()).await?;
@@ -118,7 +125,7 @@ pub(crate) async fn list(
     let reply = |list| {
         cache::apply(&headers, reply::raw_json_at(found.seats.at, list), "", CachePolicy::Never)
     };
-    if listing.is_filtered() {
+    if listing.is_filtered() || !paging.is_whole() {
         return Ok(reply(to_json(&app, &found.seats.value, listing).await?));
     }
 
@@ -139,7 +146,7 @@ pub(crate) async fn list(
 
 /// Serialises the seats to JSON, optionally filtered by section and status.
 async fn to_json(app: &App, found: &Seats, listing: Listing<'_>) -> Result<Bytes, Problem> {
-    let Listing { section, status, has_details } = listing;
+    let Listing { section, status, has_details, paging } = listing;
     let event = &found.event;
     let layout = app.layout_of(event).await?;
     let prices = category_prices(event, &layout);
@@ -150,7 +157,7 @@ async fn to_json(app: &App, found: &Seats, listing: Listing<'_>) -> Result<Bytes
             return None;
         }
         let (price, price_minor) = prices.get(usize::from(place.seat.category))?;
-        Some(SeatView {
+        let view = SeatView {
             id: SeatId::new(event.id, index).to_string(),
             section: &place.section.name,
             row: &place.row.label,
@@ -164,14 +171,19 @@ async fn to_json(app: &App, found: &Seats, listing: Listing<'_>) -> Result<Bytes
             x: has_details.then_some(place.seat.x_mm),
             y: has_details.then_some(place.seat.y_mm),
             category: has_details.then(|| layout.category_name(place.seat.category.into())),
-        })
+        };
+        Some((index, view))
     });
-    let areas = if listing.is_filtered() { Vec::new() } else { areas::of_event(event, &layout) };
+    let (seats, next_cursor) = paging.page_of_seats(seats)?;
+
+    let has_areas = !listing.is_filtered() && paging.is_first();
+    let areas = if has_areas { areas::of_event(event, &layout) } else { Vec::new() };
     let json = serde_json::to_vec(&SeatsView {
-        seats: seats.collect(),
+        seats,
         areas,
         seat_map_hash: event.spec.map.to_string(),
         prices_hash: prices_hash(&event.spec.prices),
+        next_cursor,
     });
     let json = json.map_err(|error| {
         tracing::error!(%error, "failed to serialise an event's seats");

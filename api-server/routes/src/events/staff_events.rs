@@ -26,10 +26,14 @@ endpoints! {
 }
 
 #[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
 struct OwnEventsView {
     #[schema(value_type = Vec<OwnEventView<'_>>)]
     events: Vec<Box<RawValue>>,
     pagination: Pagination,
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -85,7 +89,8 @@ async fn list_page(
     let found = run(app, search_query.clone()).await?;
     let view = |hit| Some(with_card(hit, &OwnEventView::of(hit)?));
     let events = found.hits.iter().filter_map(view).collect();
-    let view = OwnEventsView { events, pagination: Pagination::of(&found, &search_query) };
+    let pagination = Pagination::of(&found, &search_query);
+    let view = OwnEventsView { events, pagination, next_cursor: found.next.clone() };
     Ok(reply::json(StatusCode::OK, &view))
 }
 

@@ -16,6 +16,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::paging::Paging;
 use crate::schema::file::FileBytes;
 use crate::schema::values;
 
@@ -59,9 +60,13 @@ struct MovedView {
 }
 
 #[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
 #[schema(as = BookingPapersView)]
 pub(crate) struct IssuedReceiptsView {
     receipts: Vec<IssuedReceiptView>,
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
 }
 
 impl IssuedReceiptView {
@@ -92,15 +97,18 @@ impl IssuedReceiptView {
 /// A receipt or credit note gets its number when it is first requested, and never changes after that. The list
 /// is empty for free and complimentary tickets.
 #[utoipa::path(get, path = "/bookings/{bookingId}/receipts", tag = "bookings",
+    params(Paging),
     responses((status = 200, description = "All of them", body = IssuedReceiptsView),
         (status = 409, description = "booking-state-conflict: the booking is not sold, or this server has no name of a seller")))]
 pub(crate) async fn list(
     Call { app, .. }: Call,
     found: Answered<StoredOrder>,
+    paging: Paging,
 ) -> Result<Response, Problem> {
     let (all, id) = (receipts::of_order(&app, &found).await?, found.value.id.to_string());
-    let receipts = all.iter().map(|issued| IssuedReceiptView::of(&app, &id, issued)).collect();
-    Ok(reply::json(StatusCode::OK, &IssuedReceiptsView { receipts }))
+    let all = all.iter().map(|issued| IssuedReceiptView::of(&app, &id, issued));
+    let (receipts, next_cursor) = paging.page(all, |receipt| receipt.number.clone())?;
+    Ok(reply::json(StatusCode::OK, &IssuedReceiptsView { receipts, next_cursor }))
 }
 
 /// Download a receipt.

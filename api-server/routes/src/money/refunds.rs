@@ -26,6 +26,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::paging::cursor_or_after;
 use crate::places::dates::PurchaseDates;
 use crate::schema::values;
 use crate::views::booking::{BookingView, booking_response};
@@ -204,9 +205,12 @@ struct RefundLineView {
 struct RefundsView {
     /// Ordered by booking. A page may be empty although more pages follow.
     refunds: Vec<RefundLineView>,
-    /// Send this value as `after` to get the next page. Missing on the last page.
+    /// `nextCursor` as a number, for `after`.
     #[serde(skip_serializing_if = "Option::is_none")]
     next: Option<u32>,
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
 }
 
 /// List the refunds of an event.
@@ -214,7 +218,8 @@ struct RefundsView {
 /// Owed and paid.
 #[utoipa::path(get, path = "/events/{eventId}/refunds", tag = "events",
     params(("owed" = Option<bool>, Query, description = "true: only refunds that are still owed"),
-        ("after" = Option<u32>, Query, description = "`next` of the previous page"),
+        ("cursor" = Option<String>, Query, description = "nextCursor of the previous page"),
+        ("after" = Option<u32>, Query, description = "`next` of the previous page. Can't be combined with `cursor`"),
         ("limit" = Option<u32>, Query, minimum = 1, maximum = 500, description = "How many a page has; 100 by default")),
     responses((status = 200, description = "A page of refunds", body = RefundsView),
         (status = 400, description = "malformed")))]
@@ -225,7 +230,7 @@ pub(crate) async fn list(
 ) -> Result<Response, Problem> {
     let event = event.value;
     let limit = query.limit(LIMIT, LIMIT_MAX)?;
-    let after = query.number::<u32>("after")?.unwrap_or(0);
+    let after = cursor_or_after(&query)?;
     let found = refunds::list(&app, event.id, after, limit, query.flag("owed")?).await?;
     let currency = &event.spec.currency;
     let line = |(line, refusal): (RefundLine, Option<RefundRefusal>)| RefundLineView {
@@ -243,7 +248,8 @@ pub(crate) async fn list(
     };
     let (lines, next) = found.value;
     let refusals = refund_refusals::of_lines(&app, &lines).await?;
-    let view = RefundsView { refunds: lines.into_iter().zip(refusals).map(line).collect(), next };
+    let refunds = lines.into_iter().zip(refusals).map(line).collect();
+    let view = RefundsView { refunds, next, next_cursor: next.map(|it| it.to_string()) };
     Ok(reply::json_at(StatusCode::OK, found.at, &view))
 }
 

@@ -20,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::paging::Paging;
 use crate::schema::parameters::TableParams;
 
 endpoints! {
@@ -112,15 +113,18 @@ struct ClerkView {
 }
 
 #[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
 #[schema(as = Shifts)]
 struct ShiftsView {
     /// The shifts, newest first.
     shifts: Vec<ShiftView>,
-    /// Totals of the closed shifts in `shifts`, by clerk and currency.
+    /// Totals of the closed shifts of all pages, by clerk and currency.
     clerks: Vec<ClerkView>,
     /// The time zone of most of the organisation's events. The CSV has its offsets.
-    #[serde(rename = "timeZone")]
     time_zone: String,
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
 }
 
 impl ShiftView {
@@ -237,7 +241,9 @@ pub(crate) async fn close(
     params(("organisationId" = Option<String>, Query, description = "Events that belong to no organisation unless given"),
         ("from" = Option<String>, Query, description = "Only shifts that were opened since then, such as \
             2026-11-24T00:00:00+01:00"),
-        ("to" = Option<String>, Query, description = "Only shifts that were opened before. The newest 1,000 are listed"),
+        ("to" = Option<String>, Query, description = "Only shifts that were opened before."),
+        ("cursor" = Option<String>, Query, description = "nextCursor of the previous page"),
+        ("limit" = Option<usize>, Query, minimum = 1, maximum = 1000, description = "How many a page has; 1,000 by default. CSV has all"),
         TableParams),
     responses((status = 200, description = "The shifts", content(
             (ShiftsView = "application/json"), (String = "text/csv"))),
@@ -245,6 +251,7 @@ pub(crate) async fn close(
         (status = 404, description = "organisation-not-found")))]
 pub(crate) async fn list(call: Call<Unchecked>, query: Query) -> Result<Response, Problem> {
     let csv = Csv::from_query(&query)?;
+    let paging = Paging::of(&query)?.bounded();
     let time =
         |name: &str, default| query.get(name).map_or(Ok(default), |text| parse_time(name, text));
     let opened_ms = time("from", 0)?..time("to", u64::MAX)?;
@@ -283,7 +290,14 @@ pub(crate) async fn list(call: Call<Unchecked>, query: Query) -> Result<Response
             difference: amount(counted - expected),
         }
     });
-    let view =
-        ShiftsView { clerks: clerks.collect(), shifts, time_zone: time::zone_name(&time_zone) };
+    let (page, next_cursor) =
+        paging.page(all.iter().zip(shifts), |(it, _)| it.shift.id.to_string())?;
+    let shifts = page.into_iter().map(|(_, view)| view).collect();
+    let view = ShiftsView {
+        clerks: clerks.collect(),
+        shifts,
+        time_zone: time::zone_name(&time_zone),
+        next_cursor,
+    };
     Ok(reply::private(reply::json(StatusCode::OK, &view)))
 }

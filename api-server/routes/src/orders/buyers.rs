@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
-use crate::orders::user_bookings::BookingSummaryView;
+use crate::orders::user_bookings::{BookingSummaryView, format_cursor, parse_cursor};
 use crate::views::booking::{BookingView, build_view};
 
 endpoints! {
@@ -28,8 +28,9 @@ endpoints! {
     remove: OwnerOrSeller, Scope(BookingsWrite), NoBody, KeyedWithBody, order_links: OrderLinks::AlsoDesk;
 }
 
-/// Maximum number of guest bookings listed, newest first.
-const GUEST_BOOKINGS_MAX: u32 = 50;
+/// Default and largest number of guest bookings on a page.
+const LIMIT: usize = 50;
+const LIMIT_MAX: usize = 100;
 
 /// The buyer, for tickets, receipts and emails.
 #[derive(Clone, Deserialize, Serialize, ToSchema)]
@@ -158,10 +159,14 @@ pub(crate) async fn send_links(
 }
 
 #[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
 #[schema(as = GuestBookings)]
 struct GuestBookingsView {
-    /// At most 50 bookings, newest first.
+    /// The bookings, newest first.
     bookings: Vec<GuestBookingView>,
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -178,19 +183,27 @@ struct GuestBookingView {
 ///
 /// Bookings with the email address of the caller's account. The list is empty until the address is verified.
 #[utoipa::path(get, path = "/users/me/guest-bookings", tag = "accounts",
-    params(("includeRenewals" = Option<bool>, Query, description = "true: also the open renewals of season tickets, which are not paid")),
+    params(("includeRenewals" = Option<bool>, Query, description = "true: also the open renewals of season tickets, which are not paid"),
+        ("cursor" = Option<String>, Query, description = "nextCursor of the previous page"),
+        ("limit" = Option<usize>, Query, minimum = 1, maximum = 100, description = "How many a page has; 50 by default")),
     responses((status = 200, description = "The bookings", body = GuestBookingsView)))]
 pub(crate) async fn list_guest_bookings(
     Call { app, caller, .. }: Call,
     query: Query,
 ) -> Result<Response, Problem> {
     let includes_renewals = query.flag("includeRenewals")?;
+    let after = query.get("cursor").map(parse_cursor).transpose()?;
+    let limit = query.limit(LIMIT, LIMIT_MAX)?;
+
     let Answered { value, at } =
-        orders::guest_bookings_of_account(&app, &caller, GUEST_BOOKINGS_MAX, includes_renewals)
-            .await?;
-    let bookings = value.iter().map(|(listing, token)| GuestBookingView {
+        orders::guest_bookings_of_account(&app, &caller, after, limit, includes_renewals).await?;
+    let bookings = value.bookings.iter().map(|(listing, token)| GuestBookingView {
         booking: BookingSummaryView::of(listing),
         order_token: token.clone(),
     });
-    Ok(reply::json_at(StatusCode::OK, at, &GuestBookingsView { bookings: bookings.collect() }))
+    let view = GuestBookingsView {
+        bookings: bookings.collect(),
+        next_cursor: value.next.map(format_cursor),
+    };
+    Ok(reply::json_at(StatusCode::OK, at, &view))
 }

@@ -14,6 +14,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::paging::Paging;
 use crate::schema::values;
 
 endpoints! {
@@ -30,6 +31,9 @@ struct PurchaseView {
     divided: bool,
     /// True if sellers can download the tickets of the booking in the path, and replace their codes.
     served_by_desk: bool,
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -78,13 +82,21 @@ impl DateView {
 ///
 /// A purchase is all bookings that one payment, one season ticket and moves to other dates connect. Most have just one.
 #[utoipa::path(get, path = "/bookings/{bookingId}/purchase", tag = "bookings",
+    params(Paging),
     responses((status = 200, description = "The purchase", body = PurchaseView)))]
-pub(crate) async fn get(call: Call, access: OrderAccess) -> Result<Response, Problem> {
+pub(crate) async fn get(
+    call: Call,
+    access: OrderAccess,
+    paging: Paging,
+) -> Result<Response, Problem> {
     let found = purchase_overview::read(&call, access).await?;
+    let all = found.value.dates.into_iter().map(DateView::of);
+    let (bookings, next_cursor) = paging.page(all, |date| date.booking_id.clone())?;
     let view = PurchaseView {
-        bookings: found.value.dates.into_iter().map(DateView::of).collect(),
+        bookings,
         divided: found.value.is_divided,
         served_by_desk: found.value.is_served_by_desk,
+        next_cursor,
     };
     Ok(reply::json_at(StatusCode::OK, found.at, &view))
 }

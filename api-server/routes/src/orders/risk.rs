@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::paging::cursor_or_after;
 use crate::views::booking::{BookingView, booking_response};
 use crate::views::risk::RiskView;
 
@@ -99,12 +100,16 @@ struct RiskyOrder {
 }
 
 #[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
 struct RiskyOrders {
     /// The orders, oldest first. A page may be empty although more pages follow.
     orders: Vec<RiskyOrder>,
-    /// Send this value as `after` to get the next page. Missing on the last page.
+    /// `nextCursor` as a number, for `after`.
     #[serde(skip_serializing_if = "Option::is_none")]
     next: Option<u32>,
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
 }
 
 /// List orders that may be fraud.
@@ -112,7 +117,8 @@ struct RiskyOrders {
 /// Lists every order that at least one rule has flagged, whether or not it is paid.
 #[utoipa::path(get, path = "/events/{eventId}/risk/orders", tag = "events",
     params(("waiting" = Option<bool>, Query, description = "true: only orders that await a review"),
-        ("after" = Option<u32>, Query, description = "`next` of the previous page"),
+        ("cursor" = Option<String>, Query, description = "nextCursor of the previous page"),
+        ("after" = Option<u32>, Query, description = "`next` of the previous page. Can't be combined with `cursor`"),
         ("limit" = Option<u32>, Query, minimum = 1, maximum = 500, description = "How many a page has; 100 by default")),
     responses((status = 200, description = "A page of orders", body = RiskyOrders)))]
 pub(crate) async fn orders(
@@ -122,7 +128,7 @@ pub(crate) async fn orders(
 ) -> Result<Response, Problem> {
     let event = event.value.id;
     let (limit, waiting) = (query.limit(LIMIT, PAGE_RECORDS)?, query.flag("waiting")?);
-    let after = query.number::<u32>("after")?.unwrap_or(0);
+    let after = cursor_or_after(&query)?;
     let Answered { value, at } = fraud::flagged(&app, event, after, limit, waiting).await?;
     let RiskPage { orders, next_seq, .. } = value;
 
@@ -131,8 +137,9 @@ pub(crate) async fn orders(
         booking_reference: booking.reference().to_string(),
         risk: RiskView::of(&note),
     });
+    let next = Some(next_seq).filter(|next| *next != 0);
     let view =
-        RiskyOrders { orders: orders.collect(), next: Some(next_seq).filter(|next| *next != 0) };
+        RiskyOrders { orders: orders.collect(), next, next_cursor: next.map(|it| it.to_string()) };
     Ok(reply::json_at(StatusCode::OK, at, &view))
 }
 

@@ -114,9 +114,7 @@ pub(crate) async fn list(
     let seat = seat
         .filter(|&it| layout.place(it).is_some())
         .ok_or_else(|| Problem::new(ErrorCode::NotFound, "the event has no seat with this id"))?;
-    let after = query.get("cursor").map_or(Ok(0), str::parse);
-    let after = after
-        .map_err(|_| Problem::field("cursor", "must be the nextCursor of an earlier answer"))?;
+    let after = query.cursor()?.unwrap_or(0);
     let (entries, next) = seat_history::read(&app, event.id, seat, after).await?;
     let view = SeatHistoryView {
         seat: SeatLabel::of(&layout, seat),

@@ -37,6 +37,7 @@ const LIMIT_MAX: u32 = 100;
 const PAGE_MAX: u32 = 1_000_000;
 
 #[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
 #[schema(as = MyBookings)]
 struct UserBookingsView {
     /// The bookings, newest first.
@@ -46,6 +47,9 @@ struct UserBookingsView {
     /// missing.
     #[serde(skip_serializing_if = "Option::is_none")]
     incomplete: Option<bool>,
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -56,7 +60,7 @@ struct CursorPagination {
     #[serde(skip_serializing_if = "Option::is_none")]
     page: Option<u32>,
     pages: u64,
-    /// Send this value as `cursor` to get the next page. Missing on the last page.
+    /// The same as the answer's `nextCursor`.
     #[serde(skip_serializing_if = "Option::is_none")]
     next_cursor: Option<String>,
 }
@@ -123,7 +127,7 @@ pub fn parse_cursor(text: &str) -> Result<ListingAge, Problem> {
         let booking: BookingId = booking.parse().ok()?;
         Some(ListingAge { created_ms: created_ms.parse().ok()?, booking })
     };
-    read().ok_or_else(|| Problem::field("cursor", "must be the nextCursor of an earlier answer"))
+    read().ok_or_else(Query::unknown_cursor)
 }
 
 /// Parameters of the request.
@@ -176,11 +180,12 @@ pub(crate) async fn list(
     };
     let list = found.value;
     let incomplete = (!list.silent.is_empty()).then_some(true);
+    let next_cursor = next.map(format_cursor);
     let pagination = CursorPagination {
         total: list.total,
         page: after.is_none().then_some(page),
         pages: list.total.div_ceil(limit.into()),
-        next_cursor: next.map(format_cursor),
+        next_cursor: next_cursor.clone(),
     };
     let bookings = if details {
         let ids: Vec<BookingId> = list.items.iter().map(|listing| listing.booking).collect();
@@ -193,7 +198,7 @@ pub(crate) async fn list(
     Ok(reply::json_at(
         StatusCode::OK,
         found.at,
-        &UserBookingsView { bookings, pagination, incomplete },
+        &UserBookingsView { bookings, pagination, incomplete, next_cursor },
     ))
 }
 

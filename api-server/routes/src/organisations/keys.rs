@@ -14,6 +14,7 @@ use utoipa::ToSchema;
 
 use crate::accounts::api_keys::{ApiKeyQuota, ApiKeyView, ApiKeysView, NewApiKey};
 use crate::endpoint::endpoints;
+use crate::paging::Paging;
 use crate::schema::values;
 use crate::views::author::AuthorView;
 
@@ -84,8 +85,13 @@ pub(crate) async fn create(
 ///
 /// The keys themselves are only shown when they are created.
 #[utoipa::path(get, path = "/organisations/{organisationId}/api-keys", tag = "organisations",
+    params(Paging),
     responses((status = 200, description = "All of them", body = ApiKeysView)))]
-pub(crate) async fn list(call: Call, found: ManagedOrganisation) -> Result<Response, Problem> {
+pub(crate) async fn list(
+    call: Call,
+    found: ManagedOrganisation,
+    paging: Paging,
+) -> Result<Response, Problem> {
     let mut authors = authors::of(&call.app, &found.organisation, GrantKind::ApiKey).await?;
     let mut api_keys = Vec::new();
     for key in KeyRing::of_organisation(&found).list(&call.app).await? {
@@ -96,7 +102,8 @@ pub(crate) async fn list(call: Call, found: ManagedOrganisation) -> Result<Respo
     }
     let require_password =
         Some(api_keys::requires_password(&call.app, found.organisation.id).await?);
-    Ok(reply::json_at(StatusCode::OK, found.at, &ApiKeysView { api_keys, require_password }))
+    let view = ApiKeysView::of(api_keys, require_password, &paging)?;
+    Ok(reply::json_at(StatusCode::OK, found.at, &view))
 }
 
 #[derive(Deserialize, ToSchema)]

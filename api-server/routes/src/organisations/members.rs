@@ -22,6 +22,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::paging::Paging;
 use crate::schema::values;
 use crate::views::author::AuthorView;
 
@@ -212,11 +213,16 @@ pub(crate) async fn list(call: Call, query: Query) -> Result<Response, Problem> 
 ///
 /// A new membership may take a moment to appear in this list.
 #[utoipa::path(get, path = "/users/me/organisations", tag = "organisations",
+    params(Paging),
     responses((status = 200, description = "All of them", body = OrganisationsView)))]
-pub(crate) async fn mine(Call { app, caller, .. }: Call) -> Result<Response, Problem> {
+pub(crate) async fn mine(
+    Call { app, caller, .. }: Call,
+    paging: Paging,
+) -> Result<Response, Problem> {
     let all = find::organisations_of(&app, caller.user).await?;
-    let organisations = all.iter().map(|it| OrganisationView::of(it, &caller)).collect();
-    let view = OrganisationsView { organisations, next_cursor: None };
+    let all = all.iter().map(|it| OrganisationView::of(it, &caller));
+    let (organisations, next_cursor) = paging.page(all, |organisation| organisation.id.clone())?;
+    let view = OrganisationsView { organisations, next_cursor };
     Ok(reply::json(StatusCode::OK, &view))
 }
 
@@ -275,19 +281,29 @@ impl MemberView {
 }
 
 #[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
 pub(crate) struct MembersView {
     members: Vec<MemberView>,
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
 }
 
 /// List the members of an organisation.
 #[utoipa::path(get, path = "/organisations/{organisationId}/members", tag = "organisations",
+    params(Paging),
     responses((status = 200, description = "All of them", body = MembersView)))]
-pub(crate) async fn members(call: Call, found: ManagedOrganisation) -> Result<Response, Problem> {
-    let members = found.organisation.members.into_iter();
-    let reads = members.map(|(user, role)| MemberView::of(&call.app, user, role));
+pub(crate) async fn members(
+    call: Call,
+    found: ManagedOrganisation,
+    paging: Paging,
+) -> Result<Response, Problem> {
+    let (page, next_cursor) =
+        paging.page(found.organisation.members, |(user, _)| user.to_string())?;
+    let reads = page.into_iter().map(|(user, role)| MemberView::of(&call.app, user, role));
     let read: Vec<_> = stream::iter(reads).buffered(CONCURRENT_READS_MAX).collect().await;
     let members = read.into_iter().collect::<Result<_, _>>()?;
-    Ok(reply::json_at(StatusCode::OK, found.at, &MembersView { members }))
+    Ok(reply::json_at(StatusCode::OK, found.at, &MembersView { members, next_cursor }))
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -367,8 +383,12 @@ impl InvitationView {
 }
 
 #[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
 pub(crate) struct InvitationsView {
     invitations: Vec<InvitationView>,
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
 }
 
 /// Invite somebody by email.
@@ -393,18 +413,21 @@ pub(crate) async fn invite(
 
 /// List open invitations.
 #[utoipa::path(get, path = "/organisations/{organisationId}/invitations", tag = "organisations",
+    params(Paging),
     responses((status = 200, description = "All of them", body = InvitationsView)))]
 pub(crate) async fn invitations(
     call: Call,
     found: ManagedOrganisation,
+    paging: Paging,
 ) -> Result<Response, Problem> {
     let mut authors = authors::of(&call.app, &found.organisation, GrantKind::Invitation).await?;
     let view = |it: Invitation| InvitationView {
         created_by: authors.remove(&it.id).map(AuthorView::of),
         ..InvitationView::of(it)
     };
-    let invitations = found.organisation.invitations.into_iter().map(view).collect();
-    Ok(reply::json_at(StatusCode::OK, found.at, &InvitationsView { invitations }))
+    let all = found.organisation.invitations.into_iter().map(view);
+    let (invitations, next_cursor) = paging.page(all, |invitation| invitation.id.clone())?;
+    Ok(reply::json_at(StatusCode::OK, found.at, &InvitationsView { invitations, next_cursor }))
 }
 
 /// Withdraw an invitation.

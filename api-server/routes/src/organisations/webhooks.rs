@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::paging::Paging;
 use crate::schema::values;
 use crate::views::author::AuthorView;
 
@@ -133,8 +134,12 @@ impl WebhookView {
 }
 
 #[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
 pub(crate) struct WebhooksView {
     webhooks: Vec<WebhookView>,
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -187,19 +192,22 @@ pub(crate) async fn create(
 ///
 /// Each webhook is listed with its most recent deliveries.
 #[utoipa::path(get, path = "/organisations/{organisationId}/webhooks", tag = "organisations",
+    params(Paging),
     responses((status = 200, description = "All of them", body = WebhooksView)))]
-pub(crate) async fn list(call: Call, found: ManagedOrganisation) -> Result<Response, Problem> {
+pub(crate) async fn list(
+    call: Call,
+    found: ManagedOrganisation,
+    paging: Paging,
+) -> Result<Response, Problem> {
     let mut authors = authors::of(&call.app, &found.organisation, GrantKind::Webhook).await?;
     let restores = call.app.restore_times(found.at.revision).await?;
     let attributes = call.app.fresh_attributes(found.organisation.id).await?;
-    let all = found.organisation.webhooks.iter();
-    let webhooks = all
-        .map(|(id, webhook)| WebhookView {
-            created_by: authors.remove(id).map(AuthorView::of),
-            ..WebhookView::of(*id, webhook, concurrency::of(&attributes, *id), restores)
-        })
-        .collect();
-    Ok(reply::json_at(StatusCode::OK, found.at, &WebhooksView { webhooks }))
+    let all = found.organisation.webhooks.iter().map(|(id, webhook)| WebhookView {
+        created_by: authors.remove(id).map(AuthorView::of),
+        ..WebhookView::of(*id, webhook, concurrency::of(&attributes, *id), restores)
+    });
+    let (webhooks, next_cursor) = paging.page(all, |webhook| webhook.id.clone())?;
+    Ok(reply::json_at(StatusCode::OK, found.at, &WebhooksView { webhooks, next_cursor }))
 }
 
 /// Get a webhook.

@@ -26,6 +26,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::paging::Paging;
 use crate::places::areas::{self, AreaView};
 
 endpoints! {
@@ -161,26 +162,37 @@ pub(crate) async fn create(call: Call, body: Json<NewSeason>) -> Result<Response
 }
 
 #[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
 struct SeasonList {
     seasons: Vec<SeasonView>,
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
 }
 
 /// List an organiser's seasons.
 ///
 /// Lists the latest 64, as they were a few seconds ago.
 #[utoipa::path(get, path = "/seasons", tag = "events",
-    params(("organisationId" = Option<String>, Query, description = "If omitted, the seasons of no organisation")),
+    params(("organisationId" = Option<String>, Query, description = "If omitted, the seasons of no organisation"), Paging),
     responses((status = 200, description = "The seasons, the latest first", body = SeasonList),
         (status = 422, description = "invalid")))]
-pub(crate) async fn list(call: Call<Option<Caller>>, query: Query) -> Result<Response, Problem> {
+pub(crate) async fn list(
+    call: Call<Option<Caller>>,
+    query: Query,
+    paging: Paging,
+) -> Result<Response, Problem> {
     let organisation = query.get("organisationId").map(str::parse).transpose();
     let organisation = organisation
         .map_err(|_| Problem::field("organisationId", "is not the id of an organisation"))?;
+    let all = seasons::list(&call.app, organisation, call.caller.as_ref()).await?;
+    let (page, next_cursor) = paging.page(all, |season| season.id.clone())?;
+
     let mut seasons = Vec::new();
-    for season in seasons::list(&call.app, organisation, call.caller.as_ref()).await? {
+    for season in page {
         seasons.push(SeasonView::of(&call.app, &season).await?);
     }
-    Ok(reply::json(StatusCode::OK, &SeasonList { seasons }))
+    Ok(reply::json(StatusCode::OK, &SeasonList { seasons, next_cursor }))
 }
 
 /// Get a season.
@@ -235,6 +247,7 @@ struct SeasonSeats<'a> {
     /// The number of seats whose labels differ between the dates. Missing if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     renamed_seat_count: Option<usize>,
+    /// Empty on pages after the first.
     areas: Vec<AreaView<'a>>,
     currency: &'a str,
     /// The price of the remaining dates by category, with all taxes.
@@ -243,19 +256,23 @@ struct SeasonSeats<'a> {
     prices_minor: BTreeMap<String, u64>,
     /// The same prices for each concession.
     concessions: Vec<ConcessionView>,
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
 }
 
 /// List the places of a season that are free.
 ///
 /// A place counts if it is free on all remaining dates.
 #[utoipa::path(get, path = "/seasons/{seasonId}/seats", tag = "events",
-    params(("atDesk" = Option<bool>, Query, description = "If true, dates remain while the desk still sells them")),
+    params(("atDesk" = Option<bool>, Query, description = "If true, dates remain while the desk still sells them"), Paging),
     responses((status = 200, description = "The places and their prices", body = SeasonSeats<'_>),
         (status = 409, description = "sale-closed")))]
 pub(crate) async fn seats(
     call: Call<Option<Caller>>,
     Path(id): Path<String>,
     query: Query,
+    paging: Paging,
 ) -> Result<Response, Problem> {
     let mut season = Season::visible(&call.app, &id, call.caller.as_ref()).await?.value;
     if query.flag("atDesk")? {
@@ -271,15 +288,18 @@ pub(crate) async fn seats(
     }
     let renamed = stock::renamed_seat_count(&call.app, &season).await?;
     let free = (0..).zip(states).filter(|it| it.1 == SeatState::Available);
+    let free = free.map(|(index, _)| (index, SeatId::new(event.id, index).to_string()));
+    let (available_seat_ids, next_cursor) = paging.page_of_seats(free)?;
     let view = SeasonSeats {
         event_id: event.id.to_string(),
-        available_seat_ids: free.map(|it| SeatId::new(event.id, it.0).to_string()).collect(),
+        available_seat_ids,
         renamed_seat_count: (renamed > 0).then_some(renamed),
-        areas: areas::of_event(&event, &layout),
+        areas: if paging.is_first() { areas::of_event(&event, &layout) } else { Vec::new() },
         currency: &spec.currency,
         prices: by_category(&layout, &spec.prices, |it| Amount::new(it, &spec.currency)),
         prices_minor: by_category(&layout, &spec.prices, |it| it),
         concessions,
+        next_cursor,
     };
     Ok(reply::json_at(StatusCode::OK, at, &view))
 }

@@ -14,6 +14,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::paging::Paging;
 
 endpoints! {
     of_event: EventShop, Scope(PaymentsWrite), NoBody, Safe;
@@ -131,22 +132,32 @@ struct LateCharge {
 }
 
 #[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
 struct LateCharges {
     charges: Vec<LateCharge>,
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
 }
 
 /// List the late charges whose refunds are not paid yet.
 ///
 /// Has at most 64. For each, run `POST /bookings/{bookingId}/checkout` with the goal `recover` and its `intent`.
 #[utoipa::path(get, path = "/organisations/{organisationId}/late-charges", tag = "shops",
-    params(("organisationId" = String, Path, description = "The id, or `me` for the API key's organisation")),
+    params(("organisationId" = String, Path, description = "The id, or `me` for the API key's organisation"), Paging),
     responses((status = 200, description = "The whole list", body = LateCharges)))]
-pub(crate) async fn late_charges(call: Call, shop: Shop) -> Result<Response, Problem> {
+pub(crate) async fn late_charges(
+    call: Call,
+    shop: Shop,
+    paging: Paging,
+) -> Result<Response, Problem> {
     let found = recovery::late_charges(&call.app, shop).await?;
     let charges = found.into_iter().map(|charge| LateCharge {
         booking_id: charge.order.to_string(),
         provider: charge.provider,
         intent: charge.payment,
     });
-    Ok(reply::json(StatusCode::OK, &LateCharges { charges: charges.collect() }))
+    let (charges, next_cursor) =
+        paging.page(charges, |it| format!("{} {}", it.booking_id, it.intent))?;
+    Ok(reply::json(StatusCode::OK, &LateCharges { charges, next_cursor }))
 }

@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::paging::Paging;
 use crate::places::areas;
 use crate::places::seat_ids::{self, SeatSelection};
 
@@ -134,20 +135,26 @@ struct BlockedPlacesView {
 }
 
 #[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
 #[schema(as = BlockedPlacesAndSeats)]
 struct BlockedView {
     /// Grouped by reason. Removed seats are a group of their own.
     seats: Vec<BlockedSeatsView>,
-    /// Grouped by reason and area.
+    /// Grouped by reason and area. The first page has all of them.
     places: Vec<BlockedPlacesView>,
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
 }
 
 /// List seats and places that are out of sale.
 #[utoipa::path(get, path = "/events/{eventId}/blocked", tag = "events",
+    params(Paging),
     responses((status = 200, description = "Seats and places of areas", body = BlockedView)))]
 pub(crate) async fn list(
     Call { app, .. }: Call,
     ManagedEvent { event, layout }: ManagedEvent,
+    paging: Paging,
 ) -> Result<Response, Problem> {
     let event = event.id;
     let found = allocation::blocked(&app, event).await?;
@@ -167,6 +174,7 @@ pub(crate) async fn list(
             }
         }
     }
+    let (seats, next_cursor) = paging.page(seats, |it| format!("{} {}", it.removed, it.reason))?;
 
     let places = |BlockedPlaces { reason, area, count }| BlockedPlacesView {
         reason,
@@ -174,6 +182,7 @@ pub(crate) async fn list(
         name: layout.area_name(area).to_owned(),
         quantity: count,
     };
-    let view = BlockedView { seats, places: blocked.places.into_iter().map(places).collect() };
+    let places = blocked.places.into_iter().filter(|_| paging.is_first()).map(places).collect();
+    let view = BlockedView { seats, places, next_cursor };
     Ok(reply::json_at(StatusCode::OK, found.at, &view))
 }

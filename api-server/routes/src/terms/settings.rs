@@ -181,9 +181,7 @@ pub(crate) async fn get(
     query: Query,
 ) -> Result<Response, Problem> {
     let limit = query.limit(CODES_DEFAULT, CODES_MAX)?;
-    let unknown = |_| Problem::field("cursor", "must be the nextCursor of an earlier answer");
-    let after = query.get("cursor").map(str::parse::<u32>).transpose().map_err(unknown)?;
-    let after = after.unwrap_or(0);
+    let after: u32 = query.cursor()?.unwrap_or(0);
     let (found, buyer_rules) = reading::all(&app, managed.event.id, after, limit).await?;
     let taxes = TaxView::list(Taxes::of(&found.value), &managed);
     let (terms, price_rules) = found.value;

@@ -217,8 +217,7 @@ pub(crate) async fn list(
 ) -> Result<Response, Problem> {
     let event = event.value.id;
     let limit = query.limit(LIMIT, LIMIT_MAX)?;
-    let unknown = |_| Problem::field("cursor", "must be the nextCursor of an earlier answer");
-    let after: u32 = query.get("cursor").map_or(Ok(0), |cursor| cursor.parse().map_err(unknown))?;
+    let after: u32 = query.cursor()?.unwrap_or(0);
 
     let list = DoorList::read(&app, event, after, limit).await?;
     let next_cursor = list.next.map(|next| next.to_string());

@@ -18,7 +18,7 @@ use api_http::{Json, Path, reply};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use rowlock_client::Answered;
-use rowlock_client::types::VenueEntry;
+use rowlock_client::types::{VenueEntry, VenueId};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -137,30 +137,63 @@ pub(crate) async fn update(
 }
 
 #[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
 struct VenuesView {
     /// Ordered by name.
     venues: Vec<VenueView>,
     /// Number of matching venues across all pages.
     total: usize,
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
+}
+
+/// Returns the cursor that continues after this venue. It has the name, so that it keeps its position if the venue is
+/// renamed.
+fn format_cursor(entry: &VenueEntry) -> String {
+    format!("{}.{}", entry.id, hex::encode(&entry.venue.name))
+}
+
+fn parse_cursor(text: &str) -> Result<(String, VenueId), Problem> {
+    let read = || {
+        let (id, name) = text.split_once('.')?;
+        Some((String::from_utf8(hex::decode(name).ok()?).ok()?, id.parse().ok()?))
+    };
+    read().ok_or_else(Query::unknown_cursor)
 }
 
 /// List the venues where I can hold events.
 #[utoipa::path(get, path = "/venues", tag = "venues",
     params(("q" = Option<String>, Query, description = "Words, or parts of them, in the name or city"),
-        ("page" = Option<usize>, Query, minimum = 1, maximum = 1000000, description = "From 1"),
+        ("page" = Option<usize>, Query, minimum = 1, maximum = 1000000, description = "From 1. Can't be combined with `cursor`"),
+        ("cursor" = Option<String>, Query, description = "nextCursor of the previous page"),
         ("limit" = Option<usize>, Query, minimum = 1, maximum = 100, description = "How many a page has; 20 by default")),
     responses((status = 200, description = "One page", body = VenuesView)))]
 pub(crate) async fn list(call: Call, query: Query) -> Result<Response, Problem> {
     let limit = query.limit(LIMIT, LIMIT_MAX)?;
-    let page: usize = query.number("page")?.unwrap_or(1);
+    let after = query.get("cursor").map(parse_cursor).transpose()?;
+    let page: Option<usize> = query.number("page")?;
+    if after.is_some() && page.is_some() {
+        return Err(Problem::field("page", "can't be combined with cursor"));
+    }
+    let page = page.unwrap_or(1);
     if !(1..=PAGE_MAX).contains(&page) {
         return Err(Problem::field("page", format!("must be 1 to {PAGE_MAX}")));
     }
-    let skip = page - 1;
+
     let matching = venues::search(&call, query.get("q").unwrap_or("")).await?;
-    let shown = matching.iter().skip(skip.saturating_mul(limit)).take(limit);
-    let venues = shown.map(|entry| VenueView::of(&call.app, entry)).collect();
-    Ok(reply::json(StatusCode::OK, &VenuesView { venues, total: matching.len() }))
+    let skip = match &after {
+        Some((name, id)) => matching.partition_point(|it| (&it.venue.name, it.id) <= (name, *id)),
+        None => (page - 1).saturating_mul(limit),
+    };
+    let rest = matching.get(skip..).unwrap_or_default();
+
+    let view = VenuesView {
+        venues: rest.iter().take(limit).map(|entry| VenueView::of(&call.app, entry)).collect(),
+        total: matching.len(),
+        next_cursor: (rest.len() > limit).then(|| format_cursor(&rest[limit - 1])),
+    };
+    Ok(reply::json(StatusCode::OK, &view))
 }
 
 /// Get a venue.

@@ -4,6 +4,7 @@
 mod best_available;
 mod openapi;
 mod openapi_engine;
+mod openapi_lists;
 mod openapi_operation_ids;
 mod openapi_rules;
 mod organisations;

@@ -15,7 +15,6 @@ const EVENTS_MAX = 100;
 /** Browsers open six connections to a server that speaks HTTP/1. */
 const AT_ONCE = 6;
 const PAGE = 500;
-const PAGES_MAX = 10;
 
 /** Returns the order with this number, as printed on tickets, or with this id. */
 function byNumber(words) {
@@ -26,15 +25,8 @@ function byNumber(words) {
 
 /** Returns the orders of an event that the server finds for the words. */
 async function within(event, words) {
-  const found = [];
-  let cursor;
-  for (let page = 0; page < PAGES_MAX; page += 1) {
-    const { bookings, nextCursor } = await api.get(`/events/${event.id}/bookings`, { q: words, limit: PAGE, cursor });
-    found.push(...bookings);
-    if (!nextCursor) break;
-    cursor = nextCursor;
-  }
-  return found;
+  const { bookings } = await api.getAll(`/events/${event.id}/bookings`, "bookings", { q: words, limit: PAGE });
+  return bookings;
 }
 
 /** One row for all dates of a season ticket. It shows the places of the booking that stands for it, and opens that. */

@@ -14,14 +14,8 @@ const MEANINGS = [["name", t("Name")], ["firstname", t("First name")], ["lastnam
 
 /** Returns all sold orders that cost nothing, except imported ones. */
 async function guestsOf(id) {
-  const found = [];
-  let cursor;
-  do {
-    const page = await api.get(`/events/${id}/bookings`, { status: "CONFIRMED", limit: PAGE, cursor });
-    found.push(...page.bookings.filter(({ totalAmount, oldOrderNumber }) => totalAmount === 0 && !oldOrderNumber));
-    cursor = page.nextCursor;
-  } while (cursor);
-  return found;
+  const { bookings } = await api.getAll(`/events/${id}/bookings`, "bookings", { status: "CONFIRMED", limit: PAGE });
+  return bookings.filter(({ totalAmount, oldOrderNumber }) => totalAmount === 0 && !oldOrderNumber);
 }
 
 /** Gives places away; `cart` is as the API takes it. */

@@ -16,7 +16,7 @@ import { ownerField } from "./owner.js";
 const MEANINGS = [["date", t("Date")], ["time", t("Begins")], ["name", t("Name")], ["home", t("Home team")], ["away", t("Away team")], ["hall", t("Hall")], ["price", t("Price")]];
 
 export default async function importEvents({ me }) {
-  const { venues } = await api.get("/venues", { limit: 100 });
+  const { venues } = await api.getAll("/venues", "venues", { limit: 100 });
   if (venues.length === 0) {
     return el("section.card.narrow.stack", el("h1", t("Import a schedule")), el("p", t("First describe the hall: its seats, or its standing room.")), el("p", el("a.button.main", { href: "#/halls/new" }, t("Describe the hall"))));
   }

@@ -33,7 +33,7 @@ export const amount = (label, currency, options) =>
   field(label, { type: "number", inputmode: "decimal", min: 0, step: 10 ** -decimals(currency), ...options });
 
 export default async function newEvent({ me, query }) {
-  const { venues } = await api.get("/venues", { limit: 100 });
+  const { venues } = await api.getAll("/venues", "venues", { limit: 100 });
   if (venues.length === 0) {
     return el("section.card.narrow.stack", el("h1", t("New event")), el("p", t("First describe the hall: its seats, or its standing room.")), el("p", el("a.button.main", { href: "#/halls/new?then=event" }, t("Describe the hall"))));
   }

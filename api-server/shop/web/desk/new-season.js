@@ -12,21 +12,16 @@ import { priceField, pricesOf } from "./seasons.js";
 
 /** @typedef {{ id: string, name: string, date: string, status: string, venue: string, city: string, timeZone?: string, organisationId?: string }} Listed */
 
-const PAGES_MAX = 20;
 const DATES_MAX = 32;
 
 /** @param {import("./seasons.js").Staff} me */
 async function eventsByHall(me) {
   /** @type {Map<string, Listed[]>} */
   const halls = new Map();
-  const wanted = { limit: 100, date_from: new Date().toISOString(), cursor: null };
-  for (let page = 0; page === 0 || (wanted.cursor && page < PAGES_MAX); page += 1) {
-    const { events, pagination } = await api.get("/events", wanted);
-    for (const it of events) {
-      const key = JSON.stringify([it.venue, it.city, it.organisationId]);
-      if (me.manages(it) && !["CANCELLED", "ENDED"].includes(it.status)) halls.set(key, [...(halls.get(key) ?? []), it]);
-    }
-    wanted.cursor = pagination.nextCursor;
+  const { events } = await api.getAll("/events", "events", { limit: 100, date_from: new Date().toISOString() });
+  for (const it of events) {
+    const key = JSON.stringify([it.venue, it.city, it.organisationId]);
+    if (me.manages(it) && !["CANCELLED", "ENDED"].includes(it.status)) halls.set(key, [...(halls.get(key) ?? []), it]);
   }
   return [...halls.values()].filter((dates) => dates.length > 1);
 }

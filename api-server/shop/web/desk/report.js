@@ -9,8 +9,8 @@ import { separator } from "./orders.js";
 import { reload } from "./parts.js";
 import { dayName, movedNote, reportTables } from "./report-tables.js";
 
-const EVENTS_MAX = 100;
 const EMPTY_DAY = "1970-01-02";
+const PAGE = 100;
 
 /** Returns the usual periods, as `[words, from, to]`. */
 function periods(timeZone) {
@@ -39,7 +39,7 @@ export default async function report({ me, query }) {
   const [, from, to] = query.has("from") ? ["", query.get("from"), query.get("to") ?? ""] : usual.at(kind === "organisationId" ? 1 : -1);
   const [answer, { events }, named] = await Promise.all([
     api.get("/reports/treasurer", { ...scope, from, to }),
-    api.get("/events", { group: "run", limit: EVENTS_MAX }),
+    api.getAll("/events", "events", { group: "run", limit: PAGE }),
     kind !== "organisationId" && api.get(`/events/${scope[kind]}`),
   ]);
   const link = (wanted) => `#/reports?${new URLSearchParams(wanted)}`;

@@ -19,7 +19,7 @@ export default async function shifts({ me, query }) {
   const organisationId = query.get("of") ?? first.id;
   const owner = organisationId === "" ? {} : { organisationId };
   const manages = me.manages(owner);
-  const answer = await api.get("/shifts", owner);
+  const answer = await api.getAll("/shifts", "shifts", owner);
   const { shifts: all } = answer;
   const open = all.filter(({ mine, closedAt }) => mine && !closedAt);
   const begin = opening(owner, all.find(({ mine }) => mine)?.currency, open.length === 0);
@@ -95,7 +95,7 @@ function closing({ clerk, mine, currency }, owner, done, cancel) {
       async send(values) {
         const counted = Number(values.counted);
         // Sales may have come since the page was made. The server closes the clerk's one open shift in the currency.
-        const { shifts: now } = await api.get("/shifts", owner);
+        const { shifts: now } = await api.getAll("/shifts", "shifts", owner);
         const shift = now.find((it) => !it.closedAt && it.clerk.userId === clerk.userId && it.currency === currency);
         const off = shift && Number((counted - shift.expected).toFixed(decimals(currency)));
         const sure = !off || (await ask(t("Close it with a difference?"), [el("p", difference({ difference: off, currency })), t("Count once more, or close the shift as it is. That can't be undone.")], { action: t("Close it all the same"), danger: true, keep: t("Count again") }));
@@ -162,7 +162,7 @@ function list(first, { owner, manages }) {
       main: false,
       async send({ from, to }) {
         wanted = { ...owner, from: midnight(from, 0), to: midnight(to, DAY_MS) };
-        show(await api.get("/shifts", wanted));
+        show(await api.getAll("/shifts", "shifts", wanted));
       },
     },
     el("div.columns", field(t("From"), { type: "date", name: "from", optional: true }), field(t("To"), { type: "date", name: "to", optional: true })),

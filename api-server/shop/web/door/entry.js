@@ -109,7 +109,13 @@ function why(error) {
 /** Returns events from yesterday on, since a night is not over at midnight, and earlier ones that lasted until then. */
 async function upcoming() {
   const from = new Date(Date.now() - DAY_MS).toISOString().slice(0, 10);
-  const { events } = await api.call("GET", `/events?date_from=${from}&running=true&limit=50`);
+  const events = [];
+  let cursor = "";
+  do {
+    const page = await api.call("GET", `/events?date_from=${from}&running=true&limit=100&cursor=${encodeURIComponent(cursor)}`);
+    events.push(...page.events);
+    cursor = page.nextCursor;
+  } while (cursor);
   return events.filter((event) => event.status !== "CANCELLED" && event.status !== "DRAFT");
 }
 

@@ -56,6 +56,17 @@ export const remove = (path, body) => ask("DELETE", path, { body });
 /** Fetches a document, such as tickets to print. */
 export const file = (path, query) => ask("GET", path + queryOf(query), { as: "blob" });
 
+/** Reads every page of a list. Returns the last page, with the items of all pages in `field`. */
+export async function getAll(path, field, query = {}) {
+  const items = [];
+  let page;
+  do {
+    page = await get(path, { ...query, cursor: page?.nextCursor });
+    items.push(...page[field]);
+  } while (page.nextCursor);
+  return { ...page, [field]: items };
+}
+
 function queryOf(query = {}) {
   const given = Object.entries(query).filter(([, value]) => value !== undefined && value !== null && value !== "");
   return given.length === 0 ? "" : `?${new URLSearchParams(given)}`;

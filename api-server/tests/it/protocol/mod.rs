@@ -10,6 +10,7 @@ mod fields;
 mod hang_ups;
 mod idempotency;
 mod late_repeats;
+mod lists;
 mod middleware;
 mod minor_units;
 mod rate_limits;

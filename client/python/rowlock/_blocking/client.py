@@ -80,7 +80,8 @@ class Client:
             yield from page[field]
             if not page.get("nextCursor"):
                 return
-            query = {**(query or {}), "cursor": page["nextCursor"]}
+            # `page` and `after` only say where to begin, and the server refuses them beside a cursor.
+            query = {**(query or {}), "page": None, "after": None, "cursor": page["nextCursor"]}
 
     def _build(
         self, method: Method, path: str, body: object = None, key: Key | None = None, query: Query = None
@@ -92,8 +93,9 @@ class Client:
         headers = {"authorization": f"Bearer {self._api_key}", "accept": "application/json"}
         if method != "GET":
             headers["idempotency-key"] = key.value if key else uuid.uuid4().hex
-        params = {name: value for name, value in (query or {}).items() if value is not None}
-        url = f"{self._url.rstrip('/').removesuffix('/api/v1')}/api/v1{path}"
+        url = httpx.URL(f"{self._url.rstrip('/').removesuffix('/api/v1')}/api/v1{path}")
+        # httpx would replace a query that is part of the path, so later pages would lose their filters.
+        params = {name: value for name, value in {**url.params, **(query or {})}.items() if value is not None}
         return self._http.build_request(method, url, json=body, params=params or None, headers=headers)
 
     def _call(
