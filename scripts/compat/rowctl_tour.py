@@ -142,6 +142,8 @@ cluster apply --dry-run
 keys rotate --yes
 backup wait
 """
+# These get `--yes` from the programs that have that flag. Records name them without it.
+NEED_YES = ("cert revoke", "feed unregister")
 
 
 class Tour:
@@ -153,6 +155,8 @@ class Tour:
 
     def run(self, line: str, on_cluster: bool = True, with_exit_code: bool = True) -> Json:
         words = line.format_map(self.ids).split() + (["--data", "data"] if on_cluster else [])
+        if line.startswith(NEED_YES) and "--yes" in self.programs.attempt("rowctl", *words[:2], "--help").stdout:
+            words.append("--yes")
         done = self.programs.attempt("rowctl", *words, "--output", "json", home=self.folder)
         # A token is printed as plain text.
         output = json.loads(done.stdout) if done.stdout.startswith(("{", "[")) else None

@@ -187,12 +187,7 @@ fn confirm(
     }
 
     if !args.yes {
-        let answer = (context.reporter.ask)(&format!("Accept the loss on node {node}?"))
-            .context("read the answer")?;
-        ensure!(
-            answer == Some(true),
-            "nothing was changed; --yes accepts the loss without a question"
-        );
+        context.reporter.agree(&format!("Accept the loss on node {node}?"))?;
     }
     Ok(())
 }

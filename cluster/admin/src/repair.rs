@@ -42,7 +42,7 @@ pub struct Args {
     /// Return as soon as the repair has begun.
     #[arg(long)]
     pub no_wait: bool,
-    /// Do not ask for confirmation. Only a terminal is asked; a script gets a warning.
+    /// Do not ask before discarding a fork, or log entries that an archive lacks. Required for these without a terminal.
     #[arg(long, short)]
     pub yes: bool,
 }

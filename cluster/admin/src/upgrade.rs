@@ -336,11 +336,8 @@ pub enum Finalized {
     Now(Survey),
 }
 
-/// Puts the newest cluster version in force. Calls `confirm` before the first step that can't be undone.
-pub async fn finalize(
-    context: &Context,
-    confirm: impl FnOnce() -> anyhow::Result<bool>,
-) -> anyhow::Result<Finalized> {
+/// Puts the newest cluster version in force. Without `yes`, asks before the first step that can't be undone.
+pub async fn finalize(context: &Context, yes: bool) -> anyhow::Result<Finalized> {
     let endpoints = context.endpoints()?;
     let survey = Survey::take(&endpoints).await?;
     let client = context.connect().await?;
@@ -357,8 +354,8 @@ pub async fn finalize(
         "Finalising cluster version {target}. There is no way back: earlier programs will no longer start on this \
          cluster's data, nor restore its later backups."
     ));
-    if survey.stage == Stage::Ready && !confirm()? {
-        anyhow::bail!("not confirmed; nothing was changed");
+    if survey.stage == Stage::Ready && !yes {
+        context.reporter.agree("Finalise it?")?;
     }
     if survey.shards.iter().any(|shard| shard.cluster_version == Some(1)) {
         desk_ends::begin(&client).await?;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use anyhow::{Context as _, anyhow, bail, ensure};
+use anyhow::{anyhow, bail, ensure};
 use rowlock_cluster_admin::certs::{self, Authority, State};
 use rowlock_cluster_base::error::causes;
 use rowlock_cluster_base::reporter::Reporter;
@@ -209,9 +209,5 @@ fn confirm(
 /// Shows a consequence, and fails unless a person at a terminal accepts it.
 pub(crate) fn agree(reporter: Reporter, consequence: &str) -> anyhow::Result<()> {
     reporter.note(consequence);
-    match (reporter.ask)("Go on?").context("read the answer")? {
-        Some(true) => Ok(()),
-        Some(false) => bail!("cancelled"),
-        None => bail!("there is no terminal to ask: add --yes"),
-    }
+    reporter.agree("Go on?")
 }

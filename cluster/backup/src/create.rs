@@ -90,7 +90,7 @@ async fn identity(
     let Some(location) = destination.location() else { return lineage::observe(map).await };
     let member = Member::join(location, map, Purpose::Backup).await?;
     if let Some(warning) = member.warning() {
-        settings.reporter.confirm(warning, "Back it up anyway?", settings.yes)?;
+        settings.reporter.caution(warning, "Back it up anyway?", settings.yes)?;
     }
     Ok(member.identity())
 }

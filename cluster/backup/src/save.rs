@@ -22,7 +22,7 @@ pub struct CreateArgs {
     /// Maximum rate at which the cluster is read, in MiB per second.
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "from_survivor")]
     pub(crate) mib_per_second: Option<u32>,
-    /// Do not ask for confirmation. Only a terminal is asked; a script gets a warning.
+    /// Do not ask before saving an empty, sealed or replaced cluster. Without a terminal, that is only a warning.
     #[arg(long, short)]
     pub yes: bool,
     #[command(flatten)]

@@ -58,7 +58,7 @@ pub struct Args {
     /// for temporary files].
     #[arg(long, value_name = "DIR")]
     pub scratch: Option<PathBuf>,
-    /// True if a terminal is asked before a doubtful choice of history.
+    /// True if a doubtful choice of history needs a confirmation.
     #[arg(skip)]
     pub asks: bool,
     /// True if the operator gives up the sales that the new cluster has made since an earlier restore.
@@ -83,9 +83,10 @@ impl Args {
     ) -> anyhow::Result<()> {
         let at = if let Some(At::Time(at)) = self.at { Some(at) } else { None };
         let doubt = catalog.doubt(&backup.history, self.from_cluster.as_deref(), at);
-        let reporter =
-            if self.asks { reporter } else { Reporter { ask: Reporter::SILENT.ask, ..reporter } };
-        doubt.map_or(Ok(()), |doubt| reporter.confirm(&doubt, "Restore this history?", false))
+        let Some(doubt) = doubt else { return Ok(()) };
+
+        reporter.note(&format!("warning: {doubt}"));
+        if self.asks { reporter.agree("Restore this history?") } else { Ok(()) }
     }
 }
 

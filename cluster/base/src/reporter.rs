@@ -19,23 +19,51 @@ pub enum Unit {
 pub struct Reporter {
     pub on_note: fn(&str),
     pub new_bar: fn(Unit) -> ProgressBar,
-    /// Asks a question that is answered with yes or no. Returns `None` if there is no terminal.
-    pub ask: fn(&str) -> std::io::Result<Option<bool>>,
+    /// Returns true if a person can be asked.
+    pub has_terminal: fn() -> bool,
+    /// Asks a question that is answered with yes or no. Needs a terminal.
+    pub ask: fn(&str) -> std::io::Result<bool>,
 }
 
 impl Reporter {
     /// Shows nothing, and has no terminal.
-    pub const SILENT: Self =
-        Self { on_note: |_| (), new_bar: |_| ProgressBar::hidden(), ask: |_| Ok(None) };
+    pub const SILENT: Self = Self {
+        on_note: |_| (),
+        new_bar: |_| ProgressBar::hidden(),
+        has_terminal: || false,
+        ask: |_| Ok(false),
+    };
 
-    /// Warns of a step's consequence, and fails if a person at a terminal declines it. A script goes on, since it may
-    /// be older than the question. With `yes`, does nothing.
+    /// Guards a destructive step: warns of its consequence, and fails unless a person at a terminal accepts it. With
+    /// `yes`, does nothing.
     pub fn confirm(self, warning: &str, question: &str, yes: bool) -> anyhow::Result<()> {
-        if !yes {
-            self.note(&format!("warning: {warning}"));
-            let answer = (self.ask)(question).context("read the answer")?;
-            ensure!(answer != Some(false), "cancelled; --yes skips the question");
+        if yes {
+            return Ok(());
         }
+        self.note(&format!("warning: {warning}"));
+        self.agree(question)
+    }
+
+    /// Like [`Self::confirm`], for a step that destroys nothing: without a terminal, it only warns.
+    pub fn caution(self, warning: &str, question: &str, yes: bool) -> anyhow::Result<()> {
+        if yes || (self.has_terminal)() {
+            return self.confirm(warning, question, yes);
+        }
+        self.note(&format!("warning: {warning}"));
+        Ok(())
+    }
+
+    /// Fails unless a person at a terminal answers yes.
+    pub fn agree(self, question: &str) -> anyhow::Result<()> {
+        self.require_terminal()?;
+        let has_agreed = (self.ask)(question).context("read the answer")?;
+        ensure!(has_agreed, "cancelled; --yes skips the question");
+        Ok(())
+    }
+
+    /// Lets a command fail at its start if it could not ask a question later.
+    pub fn require_terminal(self) -> anyhow::Result<()> {
+        ensure!((self.has_terminal)(), "there is no terminal to ask: add --yes");
         Ok(())
     }
 

@@ -35,7 +35,7 @@ pub(crate) struct EditArgs {
     /// List the booked seats that would be affected, and change nothing.
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Don't ask before booked seats, marks or withheld seats are affected.
+    /// Don't ask before booked seats, marks or withheld seats are affected. Required for that without a terminal.
     #[arg(long)]
     yes: bool,
 }

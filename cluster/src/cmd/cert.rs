@@ -99,6 +99,9 @@ enum Action {
         /// Revoke only the certificates that a renewal has replaced. Install the new one first.
         #[arg(long)]
         replaced: bool,
+        /// Do not ask for confirmation. Required without a terminal.
+        #[arg(long, short)]
+        yes: bool,
     },
     /// Show the certificates of the folder. Exit code 1: one has expired.
     List,
@@ -122,6 +125,11 @@ pub fn run(args: Args, context: &Context, output: Output) -> anyhow::Result<bool
         Some(apply) => format!("The machines learn of this with: {apply}"),
         None => format!("Copy {} to every node and API server", ca.display()),
     };
+
+    if let Action::Revoke { yes, .. } = &args.action {
+        let warning = "a revocation can't be undone, and locks out every process that uses such a certificate";
+        context.reporter.confirm(warning, "Revoke?", *yes)?;
+    }
 
     match args.action {
         Action::CreateCa { cluster, days } => {

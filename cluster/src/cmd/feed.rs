@@ -49,6 +49,9 @@ enum Verb {
     Unregister {
         /// The consumer's name, in all shards.
         name: String,
+        /// Do not ask for confirmation. Required without a terminal.
+        #[arg(long, short)]
+        yes: bool,
     },
     /// Archive all changes on disk, so that audits can read them after the cluster has compacted them.
     Archive(archive::Args),
@@ -76,7 +79,11 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
             output.show(&consumers::list(context).await?, |all| text(all))?;
             Ok(true)
         }
-        Verb::Unregister { name } => {
+        Verb::Unregister { name, yes } => {
+            let warning =
+                format!("the changes that {name} has not handled are no longer kept for it");
+            context.reporter.confirm(&warning, "Remove the consumer?", yes)?;
+
             let done = consumers::unregister(context, name).await?;
             output.show(&done, |done| {
                 format!("{} is unregistered from all {} shards", done.name, done.shards)

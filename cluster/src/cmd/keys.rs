@@ -29,7 +29,7 @@ enum Action {
         /// The keys to rotate [default: token, ticket and webhook].
         #[arg(value_enum, value_name = "KIND")]
         kinds: Vec<KeyKind>,
-        /// Do not ask before signing with a new ticket key. Only a terminal is asked; a script gets a warning.
+        /// Do not ask before signing with a new ticket key. Required for that without a terminal.
         #[arg(long, short)]
         yes: bool,
     },
@@ -41,7 +41,7 @@ enum Action {
         /// Ids of keys, as `rowctl keys list` shows them.
         #[arg(required = true, value_name = "ID")]
         ids: Vec<String>,
-        /// Do not ask for confirmation. A script needs it for an accepted key, and otherwise gets a warning.
+        /// Do not ask for confirmation. Required without a terminal, except for a missing key.
         #[arg(long, short)]
         yes: bool,
     },

@@ -46,6 +46,9 @@ enum Action {
         /// Go on although a crashed, empty or older replica, or a silent non-voter, may have acknowledged the entry.
         #[arg(long)]
         accept_loss: bool,
+        /// Do not ask for confirmation. Required without a terminal.
+        #[arg(long, short)]
+        yes: bool,
     },
 }
 
@@ -62,7 +65,11 @@ pub(super) async fn run(args: &Args, context: &Context, output: Output) -> anyho
             output.show(&entries, |entries| text(entries))?;
             Ok(true)
         }
-        Action::Skip { shard, index, accept_loss } => {
+        Action::Skip { shard, index, accept_loss, yes } => {
+            let warning =
+                format!("the commands in entry {index} of shard {shard} are deleted for good");
+            context.reporter.confirm(&warning, "Skip the entry?", yes)?;
+
             output.show(&log::skip(context, shard, index, accept_loss).await?, |skipped| {
                 let nodes: Vec<_> = skipped.nodes.iter().map(u64::to_string).collect();
                 format!(

@@ -76,7 +76,7 @@ enum Action {
         /// Folder of the CA [default: certs, or a playground's with --data].
         #[arg(long, value_name = "DIR")]
         certs: Option<PathBuf>,
-        /// Do not ask for confirmation. Only a terminal is asked; a script gets a warning.
+        /// Do not ask for confirmation. Required without a terminal.
         #[arg(long, short)]
         yes: bool,
     },
@@ -102,6 +102,9 @@ enum Action {
         /// Leave the machine's other certificates valid, even if it does not answer.
         #[arg(long, conflicts_with = "machine_lost")]
         keep_machine: bool,
+        /// Do not ask for confirmation. Required without a terminal.
+        #[arg(long, short)]
+        yes: bool,
     },
     /// Rebuild a damaged node from the other replicas, and wait until that is done.
     ///
@@ -152,7 +155,10 @@ pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Resu
             }
         }
         Action::Add { addr } => output.show(&nodes::add(context, &addr).await?, how_to_start)?,
-        Action::Replace { node, addr, certs, machine_lost, keep_machine } => {
+        Action::Replace { node, addr, certs, machine_lost, keep_machine, yes } => {
+            let warning =
+                format!("once replaced, node {node} can't return with its id or its data");
+            context.reporter.confirm(&warning, &format!("Replace node {node}?"), yes)?;
             output.show(&nodes::replace(context, node, addr).await?, how_to_start)?;
 
             let fate = match (machine_lost, keep_machine) {

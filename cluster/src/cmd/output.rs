@@ -17,7 +17,7 @@ use serde::Serialize;
 
 /// Shows progress on standard error. Bars appear only on a terminal.
 pub const REPORTER: Reporter =
-    Reporter { on_note: |note| Output::Table.note(note), new_bar: bar, ask };
+    Reporter { on_note: |note| Output::Table.note(note), new_bar: bar, has_terminal, ask };
 
 /// Format of results.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
@@ -58,38 +58,32 @@ impl Output {
         rowlock_process::stderr::write_line(note);
     }
 
-    /// Asks a question on the terminal, and returns the answer in lower case.
-    pub fn ask(self, question: &str) -> anyhow::Result<String> {
-        self.note(question);
-        let mut answer = String::new();
-        std::io::stdin().read_line(&mut answer).context("read the answer")?;
-        Ok(answer.trim().to_lowercase())
-    }
-
     pub fn error(self, error: &anyhow::Error) {
         self.note(&format!("rowctl: {}", causes(error)));
     }
 }
 
 /// A job in the background is not asked, since reading the terminal would stop it.
-fn ask(question: &str) -> std::io::Result<Option<bool>> {
+fn has_terminal() -> bool {
+    std::io::stdin().is_terminal()
+        && std::io::stdout().is_terminal()
+        && std::io::stderr().is_terminal()
+        && is_in_foreground()
+}
+
+fn ask(question: &str) -> std::io::Result<bool> {
     let (stdin, mut stderr) = (std::io::stdin(), std::io::stderr());
-    let is_terminal =
-        stdin.is_terminal() && std::io::stdout().is_terminal() && stderr.is_terminal();
-    if !is_terminal || !is_in_foreground() {
-        return Ok(None);
-    }
     write!(stderr, "{question} [y/N] ")?;
     // A command may be catching Ctrl-C. A read would then be restarted, while a poll is interrupted.
     let mut poll = Poll::new()?;
     poll.registry().register(&mut SourceFd(&stdin.as_raw_fd()), Token(0), Interest::READABLE)?;
     match poll.poll(&mut Events::with_capacity(1), None) {
-        Err(error) if error.kind() == ErrorKind::Interrupted => return Ok(Some(false)),
+        Err(error) if error.kind() == ErrorKind::Interrupted => return Ok(false),
         polled => polled?,
     }
     let mut answer = String::new();
     stdin.read_line(&mut answer)?;
-    Ok(Some(matches!(answer.trim().to_lowercase().as_str(), "y" | "yes")))
+    Ok(matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"))
 }
 
 fn bar(unit: Unit) -> ProgressBar {

@@ -1,7 +1,5 @@
 //! `rowctl upgrade`: the versions of nodes and shards, and the step that ends an upgrade.
 
-use std::io::IsTerminal as _;
-
 use rowlock_cluster_admin::upgrade::{self, Finalized, Survey};
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::table::{or_dash, row, table, yes_or_no};
@@ -24,7 +22,7 @@ enum Action {
     /// All nodes must be up and run the new program. The cluster keeps selling. If the command is interrupted, run it
     /// again. Make a backup first: earlier programs can restore only backups from before this step.
     Finalize {
-        /// Do not ask for confirmation. Without a terminal, nothing is asked anyway.
+        /// Do not ask for confirmation. Required without a terminal.
         #[arg(long, short)]
         yes: bool,
     },
@@ -36,9 +34,7 @@ pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Resu
         output.show(&survey, text)?;
         return Ok(survey.nodes.iter().all(|node| node.alive));
     };
-    let has_terminal = std::io::stdin().is_terminal() && std::io::stderr().is_terminal();
-    let confirm = || Ok(yes || !has_terminal || output.ask("Type yes to continue:")? == "yes");
-    match upgrade::finalize(context, confirm).await? {
+    match upgrade::finalize(context, yes).await? {
         Finalized::Already(survey) => output.show(&survey, Survey::advice)?,
         Finalized::Now(survey) => output.show(&survey, |it| {
             format!("Cluster version {} is in force in all shards.", it.target_version)

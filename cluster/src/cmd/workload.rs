@@ -16,7 +16,7 @@ pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Resu
     }
     let warning = "this may be a production cluster. The load slows its sales down, and leaves events and bookings in \
                    its data";
-    let confirm = || context.reporter.confirm(warning, "Run the workload?", false);
+    let confirm = || context.reporter.caution(warning, "Run the workload?", false);
     measure::run(args, context, confirm, |summary| output.show(summary, text)).await
 }
 

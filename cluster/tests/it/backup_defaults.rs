@@ -29,7 +29,7 @@ fn commands_take_the_location_and_the_keys_from_the_folder() {
 
     fs::create_dir(&location).unwrap();
     host.run("rowctl backup list").exits(0).says(&location);
-    host.run("rowctl backup prune --keep-last 1").exits(0);
+    host.run("rowctl backup prune --keep-last 1 --yes").exits(0);
     host.run("rowctl backup archive --forget").exits(2).notes("needs the location");
     for line in ["verify", "unpack", "restore --dry-run", "abandon aa"] {
         host.run(&format!("rowctl backup {line}")).exits(1).notes(&location);

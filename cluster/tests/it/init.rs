@@ -210,7 +210,7 @@ fn node_that_lost_its_data_does_not_bootstrap() {
 #[test]
 fn replaced_node_joins_under_its_new_id_and_stays_revoked() {
     let host = initialised(&example());
-    host.run(&format!("{INSTALL}; rowctl --context shop cert revoke node 1")).exits(0);
+    host.run(&format!("{INSTALL}; rowctl --context shop cert revoke node 1 --yes")).exits(0);
     host.run(INIT).exits(1).notes("revoked certificate of node 1");
     for (new, expected) in [("'d'", "has a new node"), ("'a', node = 2", "both have node 2")] {
         host.write_cluster_file(&example().replace("\"a\"", new));

@@ -40,7 +40,8 @@ fn old_playground_keeps_its_version_until_it_is_finalised_with_all_nodes_up() {
 
     cluster.json("playground restart-node --node 3");
     cluster.retry("status");
-    cluster.run("upgrade finalize").exits(0).notes("There is no way back");
+    cluster.run("upgrade finalize").exits(1).notes("add --yes");
+    cluster.run("upgrade finalize --yes").exits(0).notes("There is no way back");
     assert_eq!(formats(data), [4, 4, 4]);
     assert_eq!(cluster.json("upgrade finalize")["stage"], "finalized");
     assert_eq!(cluster.json("status")["shards"][0]["cluster_version"], 5);
@@ -83,7 +84,7 @@ fn finalize_is_refused_until_an_earlier_api_server_is_gone() {
     assert_eq!((&status["stage"], &status["cluster_version"]), (&"upgrading".into(), &3.into()));
 
     drop(previous);
-    cluster.retry("upgrade finalize");
+    cluster.retry("upgrade finalize --yes");
 
     let _started_again = connect_earlier_api_server(&cluster, HOLDER_V3);
     cluster.await_diagnosis(Some("api-server-outdated"));

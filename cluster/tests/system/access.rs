@@ -122,7 +122,7 @@ async fn backup_certificate_makes_backups_and_changes_nothing() {
         "archive saved --once",
         "merge saved",
         "prune saved --keep-last 1",
-        "archive saved --forget",
+        "archive saved --forget --yes",
         "create survivor --from-survivor",
     ] {
         saver.json(&format!("backup {line}"));
@@ -130,7 +130,7 @@ async fn backup_certificate_makes_backups_and_changes_nothing() {
     place.logged(&["audit", "operator/saver", "Backup/SaveSurvivor", "done"]);
     assert!(!cluster.log(1).contains("call refused"), "{}", cluster.log(1));
 
-    for line in ["node drain 1", "node remove 1", "node compact 1"] {
+    for line in ["node drain 1", "node remove 1 --yes", "node compact 1"] {
         saver.run(line).exits(1).notes("scope backup");
     }
 
@@ -185,7 +185,7 @@ async fn operators_are_logged_until_their_certificate_is_revoked() {
     let mut node = ClusterClient::new(rowlock_tls::connect(&endpoint, Some(&tls)).await.unwrap());
     assert!(node.status(v1::StatusRequest {}).await.is_ok());
     // The node reads the list of revoked certificates by itself, and ends the open connection.
-    cluster.json("cert revoke operator mallory");
+    cluster.json("cert revoke operator mallory --yes");
     place.logged(&["closing a connection", "operator/mallory", "revoked"]);
     assert!(node.status(v1::StatusRequest {}).await.is_err());
     assert!(cluster.run("status").is_success(), "others are still let in");
@@ -233,7 +233,7 @@ async fn removed_node_can_do_nothing_and_changes_by_nodes_are_logged() {
     assert!(place.answers_frames(&issued).await);
 
     // Without the CA at hand, the certificate stays valid, and the nodes refuse it all the same.
-    cluster.run("node remove 2 --certs elsewhere").notes("cert revoke node 2");
+    cluster.run("node remove 2 --yes --certs elsewhere").notes("cert revoke node 2");
     place.logged(&["closing a connection", "node/2", "removed"]);
     let mut members = MembersClient::new(place.channel(&issued).await);
     assert_eq!(members.change(add).await.unwrap_err().code(), Code::PermissionDenied);
@@ -241,7 +241,7 @@ async fn removed_node_can_do_nothing_and_changes_by_nodes_are_logged() {
     assert_eq!(looked.unwrap_err().code(), Code::PermissionDenied);
     assert!(!place.answers_frames(&issued).await);
 
-    cluster.run("node remove 2").exits(0);
+    cluster.run("node remove 2 --yes").exits(0);
     let listed = cluster.json("cert list");
     let its = listed.as_array().unwrap().iter().filter(|it| it["name"] == "2");
     assert_eq!(its.map(|it| it["state"].as_str().unwrap()).collect::<Vec<_>>(), ["revoked"]);
@@ -292,7 +292,7 @@ async fn client_with_a_wrong_certificate_fails_at_once_with_the_cause() {
     let tls = Tls::open(files.clone()).unwrap();
     let client = Client::connect_checked(config(), Some(tls.clone())).await.unwrap();
     client.events().await.unwrap();
-    place.cluster.json("cert revoke api shop");
+    place.cluster.json("cert revoke api shop --yes");
     place.logged(&["closing a connection", "api/shop"]);
     refused(Some(tls), "refuses this certificate").await;
     assert!(client.events().await.unwrap_err().is_permanent());

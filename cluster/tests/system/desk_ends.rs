@@ -68,7 +68,7 @@ async fn finalize_from_version_1_copies_the_end_of_each_open_event_once() {
     let (cancelled, ended) = (site.event(END_MS).await, site.event(END_MS).await);
     site.client.cancel_event(cancelled, CLUSTER, request_key()).await.unwrap();
     site.client.end_sales(ended, CLUSTER, request_key()).await.unwrap();
-    site.cluster.json("upgrade finalize");
+    site.cluster.json("upgrade finalize --yes");
     assert_eq!(site.desk_end(open).await, END_MS);
     for id in [endless, cancelled, ended] {
         assert_eq!(site.desk_end(id).await, 0);
@@ -78,7 +78,7 @@ async fn finalize_from_version_1_copies_the_end_of_each_open_event_once() {
     assert_eq!(site.hold_at_desk(open, 409).await["code"], "sale-closed");
 
     site.set_desk_end(open, 0).await;
-    site.cluster.json("upgrade finalize");
+    site.cluster.json("upgrade finalize --yes");
     site.hold_at_desk(open, 201).await;
 }
 
@@ -87,7 +87,7 @@ async fn finalize_from_version_2_changes_no_end() {
     let site = Site::start("2").await;
     let id = site.event(END_MS).await;
     assert_eq!(site.cluster.json("upgrade status")["stage"], "ready");
-    site.cluster.json("upgrade finalize");
+    site.cluster.json("upgrade finalize --yes");
     assert_eq!(site.desk_end(id).await, 0);
     assert!(!site.client.has_linked_sale_ends().await.unwrap());
 }
@@ -100,7 +100,7 @@ async fn finalize_that_was_interrupted_is_completed_by_the_next() {
         desk_ends::begin(&site.client).await.unwrap();
         let (ahead, passed) = (site.event(END_MS).await, site.event(1).await);
         assert_eq!(site.cluster.json("upgrade status")["stage"], stage);
-        site.cluster.json("upgrade finalize");
+        site.cluster.json("upgrade finalize --yes");
         assert_eq!(site.desk_end(ahead).await, END_MS);
         assert_eq!(site.hold_at_desk(passed, 409).await["code"], "sale-closed");
         assert_eq!(site.cluster.json("upgrade status")["stage"], "finalized");
@@ -120,7 +120,7 @@ async fn copy_follows_a_concurrent_change_and_keeps_an_own_desk_end() {
     let id = site.event(END_MS).await;
     site.set_desk_end(id, END_MS + 2).await;
     desk_ends::begin(&site.client).await.unwrap();
-    site.cluster.json("upgrade finalize");
+    site.cluster.json("upgrade finalize --yes");
     assert_eq!(site.desk_end(id).await, END_MS + 2);
 }
 
@@ -167,7 +167,7 @@ async fn finalize_reaches_drafts_that_are_evicted_or_beyond_the_first_page() {
     drafts().for_each_concurrent(64, &create).await;
     let is_evicted = |line: &str| line.contains("cold_events") && !line.ends_with(" 0");
     until("an eviction", async || scrape(&metrics).await.lines().any(is_evicted)).await;
-    rowctl(&["upgrade", "finalize", "--endpoints", &grpc]).exits(0);
+    rowctl(&["upgrade", "finalize", "--yes", "--endpoints", &grpc]).exits(0);
     let check = async |id: EventId| {
         assert_eq!(client.event_details(id).await.unwrap().value.desk_ends_ms, END_MS, "{id}");
     };

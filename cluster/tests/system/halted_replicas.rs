@@ -85,7 +85,7 @@ async fn p3_entry_that_only_the_leader_applied_is_not_skipped_and_the_followers_
 
     let (entry, halted) = await_halt(&cluster, 2);
     assert_eq!(halted, [2, 3]);
-    let skip = format!("log skip 0 {entry} --accept-loss");
+    let skip = format!("log skip 0 {entry} --yes --accept-loss");
     for line in ["status", "doctor", &skip] {
         cluster.run(line).exits(1).says("rowctl shard rebuild 0");
     }
@@ -156,7 +156,7 @@ async fn entry_that_no_replica_applied_cannot_be_copied_and_is_skipped() {
     })
     .await;
     let (entry, _) = await_halt(&cluster, 2);
-    let skip = format!("log skip 0 {entry}");
+    let skip = format!("log skip 0 {entry} --yes");
     cluster.run("shard rebuild 0").exits(1).says(&skip);
     cluster.json(&skip);
     for node in 1..=3 {

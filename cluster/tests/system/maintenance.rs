@@ -65,7 +65,7 @@ fn answer(cluster: &Playground, line: &str, keys: &str) -> Output {
 }
 
 #[test]
-fn destructive_commands_ask_at_a_terminal_and_only_warn_a_script() {
+fn destructive_commands_ask_at_a_terminal_and_need_yes_in_a_script() {
     let cluster = Playground::start("--nodes 1 --apis 0 --shards 1");
     for _ in 0..4 {
         cluster.json("backup create --add backups");
@@ -79,10 +79,29 @@ fn destructive_commands_ask_at_a_terminal_and_only_warn_a_script() {
     answer(&cluster, &prune(1), "\n").exits(1).says("cancelled");
     answer(&cluster, "node remove 1", "n\n").exits(1).says("cancelled");
     answer(&cluster, "backup seal backups --no-standby", "\u{3}").exits(1);
+    answer(&cluster, "feed unregister any", "n\n").exits(1).says("cancelled");
+
+    cluster.json("backup archive backups --once");
+    for line in [
+        "backup archive backups --forget",
+        "backup prune backups --keep-last 1",
+        "backup seal backups --no-standby",
+        "backup seal backups --undo --discard bbbb",
+        "cert revoke node 1",
+        "feed unregister any",
+        "log skip 0 1",
+        "node remove 1",
+        "node replace 1",
+    ] {
+        cluster.run(line).exits(1).notes("warning: ").notes("add --yes");
+    }
+
     cluster.json("status");
     assert_eq!(count(), 4);
     answer(&cluster, &prune(3), "y\n").exits(0);
-    cluster.run(&prune(2)).exits(0).notes("warning: this deletes 1 of 3 backups");
+    cluster.run(&prune(2)).exits(1).notes("warning: this deletes 1 of 3 backups");
+    // Nothing would be deleted.
+    cluster.run(&prune(3)).exits(0);
     assert_eq!(cluster.run(&(prune(1) + " --yes")).exits(0).stderr, "");
     assert_eq!(count(), 1);
 }

@@ -33,8 +33,8 @@ async fn p10_nodes_come_and_go_and_are_lost_while_tickets_are_sold() {
 
     // Steps that would cost a majority are refused, with what to do instead.
     cluster.run("node drain 1").exits(1).notes("add one first");
-    cluster.run("node remove 1").exits(1).notes("rowctl node drain 1");
-    cluster.run("node replace 2").exits(1).notes("is up");
+    cluster.run("node remove 1 --yes").exits(1).notes("rowctl node drain 1");
+    cluster.run("node replace 2 --yes").exits(1).notes("is up");
 
     let expected = cluster.json(&format!("node add {fourth}"));
     assert_eq!(expected["node"], 4);
@@ -46,15 +46,15 @@ async fn p10_nodes_come_and_go_and_are_lost_while_tickets_are_sold() {
     let _fourth = start_added(&expected, &cluster.dir.join("four"));
     cluster.json("group list --wait");
     cluster.json("node drain 1");
-    cluster.json("node remove 1");
-    cluster.json("node remove 1");
+    cluster.json("node remove 1 --yes");
+    cluster.json("node remove 1 --yes");
     assert_eq!(ids(&cluster), [2, 3, 4]);
 
     // Node 1 is not needed any more, and node 3 is lost with its disk.
     cluster.kill(1);
     cluster.kill(3);
     std::fs::remove_dir_all(cluster.data.join("node-3")).unwrap();
-    let expected = cluster.json("node replace 3");
+    let expected = cluster.json("node replace 3 --yes");
     assert_eq!((&expected["node"], &expected["addr"]), (&5.into(), &cluster.addr(3).into()));
     let _fifth = start_added(&expected, &cluster.dir.join("five"));
     let shards = cluster.json("group list --wait");

@@ -190,7 +190,7 @@ fn cluster_of_version_1_stores_no_zones_and_rebuilds_nothing_until_it_is_finalis
     assert!(!record.exists());
 
     let second = founders.start(2, "b");
-    eventually(|| cluster.run("upgrade finalize"), |it| it.is_success() && record.exists());
+    eventually(|| cluster.run("upgrade finalize --yes"), |it| it.is_success() && record.exists());
     drop(second);
     assert_eq!(each(&shown("node list", &cluster), "zone"), json!(["a", "b"]));
 }

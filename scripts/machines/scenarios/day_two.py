@@ -167,7 +167,7 @@ def rotate_keys(shop: Shop) -> None:
     old_recipients = backup_recipients(shop)
 
     with shop.without_outage():
-        change(shop, "rowctl keys rotate token ticket webhook backup")
+        change(shop, "rowctl keys rotate token ticket webhook backup --yes")
 
     new_order, new_keys = shop.sales.orders[-1], signing_keys(shop)
     for kind in API_KEYS:

@@ -79,6 +79,12 @@ pub async fn rotate(context: &Context, kinds: &[KeyKind], yes: bool) -> anyhow::
     let rotation = complete(earlier.clone(), kinds, &workspace)?;
     require_applied(&mut workspace, earlier.is_some()).await?;
 
+    // The question comes after the first restarts, which would leave a script's rotation half done.
+    if rotation.api_keys.contains_key(&Kind::Ticket) && !yes {
+        let asked = workspace.reporter().require_terminal();
+        asked.context("scanners that are offline refuse the codes of a new ticket key")?;
+    }
+
     workspace.facts.pending.rotation = Some(rotation.clone());
     workspace.save_pending()?;
     kill_points::pass("the new keys are made");
@@ -213,9 +219,8 @@ async fn await_safety(workspace: &Workspace, rotation: &Rotation, yes: bool) -> 
         let question =
             "Sign with it now? If doors are open, answer no, and repeat this command later.";
         reporter.note(&format!("warning: {DOORS}"));
-        let answer = (reporter.ask)(question).context("read the answer")?;
         ensure!(
-            answer != Some(false),
+            reporter.agree(question).is_ok(),
             "the rotation is paused: all API servers have the new keys, and still sign with the old ones. To finish \
              it, repeat this command once the scanners have the new key"
         );

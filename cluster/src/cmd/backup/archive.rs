@@ -34,6 +34,9 @@ pub(super) struct Args {
     /// its alerts end. Stop its archivers first. No file is deleted.
     #[arg(long, conflicts_with_all = ["once", "every"])]
     pub(super) forget: bool,
+    /// With --forget: do not ask for confirmation. Required without a terminal.
+    #[arg(long, short, requires = "forget")]
+    yes: bool,
 }
 
 pub(super) async fn run(
@@ -46,6 +49,12 @@ pub(super) async fn run(
         let Some(location) = &args.location else {
             usage!("--forget needs the location whose archive has ended");
         };
+        let warning = format!(
+            "the nodes delete the log entries that {} lacks, and no longer report that it is behind",
+            location.display()
+        );
+        context.reporter.confirm(&warning, "End this archive?", args.yes)?;
+
         let location = service::forget(context, location).await?;
         let text = format!("The nodes keep no entries for {location} any more.");
         output.show(&serde_json::json!({ "forgotten": location }), |_| text)?;

@@ -41,7 +41,7 @@ enum Action {
     Refund {
         #[command(flatten)]
         sales: Selection,
-        /// Do not ask for confirmation. Only a terminal is asked; a script gets a warning.
+        /// Do not ask for confirmation. Required without a terminal.
         #[arg(long, short)]
         yes: bool,
     },

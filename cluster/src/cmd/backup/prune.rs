@@ -18,7 +18,7 @@ pub(super) struct Args {
     /// Only show what would be deleted.
     #[arg(long)]
     dry_run: bool,
-    /// Do not ask for confirmation. Only a terminal is asked; a script gets a warning.
+    /// Do not ask for confirmation. Required without a terminal.
     #[arg(long, short)]
     yes: bool,
 }

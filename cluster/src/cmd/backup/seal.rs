@@ -27,7 +27,7 @@ pub(super) struct Args {
     /// With --undo: give up the successor with this id, and lose all that it has sold. Its nodes must be stopped.
     #[arg(long, value_name = "CLUSTER", requires = "undo")]
     discard: Option<String>,
-    /// Do not ask for confirmation. Only a terminal is asked; a script gets a warning.
+    /// Do not ask for confirmation. Required without a terminal.
     #[arg(long, short)]
     yes: bool,
 }

@@ -34,14 +34,14 @@ fn listed(host: &Host, name: &str) -> Vec<String> {
 fn current_context_names_the_ca_unless_the_working_directory_has_one() {
     let host = initialised();
     host.run("cd home; rowctl cert renew node 2").exits(0).notes(APPLY);
-    host.run("rowctl cert revoke node 2").exits(0).says(APPLY);
+    host.run("rowctl cert revoke node 2 --yes").exits(0).says(APPLY);
     host.run("rowctl cert renew node 1 --certs shop/certs").exits(0).notes("cluster apply --dir");
 
     host.run("rowctl cert create-ca; rowctl cert issue api own").exits(0);
     assert!(host.path("certs/api-own.crt").exists());
     host.run("rowctl cert renew api own").exits(0).notes("Replace the files");
-    host.run("rowctl cert revoke api own").exits(0).says("Copy certs/ca.crt");
-    host.run("rowctl cert revoke --machine c").exits(2).notes("knows no machines");
+    host.run("rowctl cert revoke api own --yes").exits(0).says("Copy certs/ca.crt");
+    host.run("rowctl cert revoke --machine c --yes").exits(2).notes("knows no machines");
 }
 
 #[test]
@@ -51,8 +51,8 @@ fn successor_of_a_revoked_machine_gets_new_keys() {
     let lost_key = key();
     assert_eq!(listed(&host, "backup-c"), ["good backup"]);
 
-    host.run("rowctl cert revoke --machine d").exits(2).notes("a, b, c");
-    host.run("rowctl cert revoke --machine c")
+    host.run("rowctl cert revoke --machine d --yes").exits(2).notes("a, b, c");
+    host.run("rowctl cert revoke --machine c --yes")
         .exits(0)
         .says("node/3, operator/backup-c")
         .says(APPLY);
@@ -87,10 +87,13 @@ fn successor_of_a_machine_that_was_not_revoked_gets_new_keys_once() {
     assert_eq!(keys(), after);
 
     let advised = "rowctl cert revoke operator backup-c --replaced";
-    host.run("rowctl cert revoke --machine c").exits(1).notes("has a successor").notes(advised);
-    host.run(advised).exits(0);
+    host.run("rowctl cert revoke --machine c --yes")
+        .exits(1)
+        .notes("has a successor")
+        .notes(advised);
+    host.run(&format!("{advised} --yes")).exits(0);
     assert_eq!(listed(&host, "backup-c"), ["good backup", "revoked backup"]);
-    host.run("rowctl cert revoke --machine c").exits(0).says("node/4");
+    host.run("rowctl cert revoke --machine c --yes").exits(0).says("node/4");
 }
 
 #[test]
@@ -99,10 +102,10 @@ fn revoked_machine_is_reported_with_the_other_secrets_that_it_had() {
     const BACKUP_KEY: &str = "can delete all backups";
     let host = initialised();
 
-    let of_api = host.run("rowctl cert revoke --machine a").exits(0).notes(ROTATE);
+    let of_api = host.run("rowctl cert revoke --machine a --yes").exits(0).notes(ROTATE);
     assert!(of_api.stderr.contains("[api.env]") && !of_api.stderr.contains(BACKUP_KEY));
 
-    let of_backups = host.run("rowctl cert revoke --machine c").exits(0).notes(BACKUP_KEY);
+    let of_backups = host.run("rowctl cert revoke --machine c --yes").exits(0).notes(BACKUP_KEY);
     assert!(!of_backups.stderr.contains(ROTATE));
 }
 
@@ -110,10 +113,10 @@ fn revoked_machine_is_reported_with_the_other_secrets_that_it_had() {
 fn revocation_reaches_the_other_machines_while_the_revoked_one_is_in_the_file() {
     let host = initialised();
     host.run("shop/machines/a/install; rowctl cert issue operator bob --context shop").exits(0);
-    assert!(!host.run("rowctl cert revoke operator bob").exits(0).stderr.contains("install"));
+    assert!(!host.run("rowctl cert revoke operator bob --yes").exits(0).stderr.contains("install"));
 
     let revoked =
-        host.run("rowctl cert revoke --machine c").exits(0).notes("revoked service on: c.");
+        host.run("rowctl cert revoke --machine c --yes").exits(0).notes("revoked service on: c.");
     let advised: Vec<_> = revoked.stderr.lines().filter(|it| it.ends_with("--no-start")).collect();
     assert_eq!(advised.len(), 2, "{advised:?}");
 
@@ -131,6 +134,7 @@ fn operators_certificate_is_restricted_by_a_renewal_and_a_revocation() {
 
     host.run("rowctl cert renew operator saver --scope backup").exits(0).says("scope backup");
     assert_eq!(listed(&host, "saver"), ["good backup", "replaced -"]);
-    host.run("rowctl cert revoke operator saver --replaced; rowctl cert renew --all").exits(0);
+    host.run("rowctl cert revoke operator saver --replaced --yes; rowctl cert renew --all")
+        .exits(0);
     assert_eq!(listed(&host, "saver"), ["good backup", "replaced backup", "revoked -"]);
 }

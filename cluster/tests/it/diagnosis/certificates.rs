@@ -93,7 +93,7 @@ fn valid_certificates_of_a_machine_that_has_left_are_a_fault() {
     check(left(20), &["certificate-not-revoked"], "api z, node 9, operator backup-z");
     check(left(-1), &[], "healthy");
 
-    let revoke = |holder: &str| format!("rowctl cert revoke {holder} --certs /shop/certs");
+    let revoke = |holder: &str| format!("rowctl cert revoke {holder} --yes --certs /shop/certs");
     let cures = [revoke("api z"), revoke("node 9"), revoke("operator backup-z"), APPLY.to_owned()];
     assert_eq!(first_steps(left(300), StepKind::Cure), cures);
 }
@@ -115,7 +115,7 @@ fn valid_certificate_of_a_predecessor_is_a_fault_and_only_that_is_revoked() {
         "were replaced have valid certificates: api b",
     );
 
-    let revoke = "rowctl cert revoke api b --replaced --certs /shop/certs";
+    let revoke = "rowctl cert revoke api b --replaced --yes --certs /shop/certs";
     assert_eq!(first_steps(replaced(true), StepKind::Cure), [revoke, APPLY]);
 }
 

@@ -133,7 +133,7 @@ async fn tickets_are_admitted_after_two_restores_without_secrets_until_their_key
     assert_eq!(get(&third, &poster).await.status(), 200);
     assert!(door_keys(&third).await.contains(&key));
     third.run("keys list").exits(0).says(&key);
-    third.json(&format!("keys retire {key}"));
+    third.json(&format!("keys retire {key} --yes"));
     until("doors lose the key", async || !door_keys(&third).await.contains(&key)).await;
     assert_eq!(scan(&third, &order.codes[2]).await, 404);
 }

@@ -43,7 +43,7 @@ impl Terminal {
         command.args(line.replace("$LOCATION", "backups").split(' ')).args(["--output", "json"]);
         if line.starts_with("backup seal") && !line.contains("--undo") {
             // The machine may be busy with other tests.
-            command.args(["--drain-seconds", "100"]);
+            command.args(["--drain-seconds", "100", "--yes"]);
         }
         // A killed restore leaves its scratch files.
         command.env("TMPDIR", &self.dir).envs(self.variables.clone());

@@ -88,8 +88,8 @@ async fn sales_survive_the_deletion_of_two_of_three_machines() {
     cluster.json("playground restart-node --node 1");
 
     let commands = [
-        "node replace 2",
-        "node remove 2",
+        "node replace 2 --yes",
+        "node remove 2 --yes",
         "backup create refused",
         "verify",
         "group transfer-leader 0 --to 1",

@@ -211,9 +211,9 @@ async fn encrypted_bucket_restores_the_second_before_a_cancellation() {
     // The new cluster uses the same location, but a playground replaces no history by itself.
     let to_bucket = [location, "--data", &new, "--recipient", &format!("{key}.pub")];
     operator.json(&[&["backup", "create"], &to_bucket[..]].concat());
-    let prune = || operator.json(&["backup", "prune", location, "--keep-last", "1"]);
+    let prune = || operator.json(&["backup", "prune", location, "--keep-last", "1", "--yes"]);
     assert_eq!(prune()["deleted"], json!([]));
-    operator.json(&["backup", "abandon", location, cluster]);
+    operator.json(&["backup", "abandon", location, cluster, "--yes"]);
     let kept = format!("shop/{}/", text(&prune(), "/kept/0"));
     let mut left = keys(&bucket, "shop").await;
     // The lineage and the API servers' keys outlive the backup.
@@ -239,7 +239,7 @@ async fn take_over_from_a_bucket_needs_the_last_entries_and_continues_after_an_i
     let sold = bookings(&old.client().await).await.len() as u64;
     // Nobody follows this feed any more.
     old.client().await.register_consumer(ShardId(0), "gone", Some(0)).await.unwrap();
-    let seal = at_old(&["seal", "--no-standby", "--drain-seconds", "1"]);
+    let seal = at_old(&["seal", "--no-standby", "--drain-seconds", "1", "--yes"]);
     operator.refused(&seal, &["gone lacks", "is still selling"]);
     let sealed = operator.json(&[&seal[..], &["--abandon", "gone"]].concat());
     assert!(sealed["unhandled"]["gone"].as_u64().unwrap() > 250, "{sealed}");
@@ -285,7 +285,7 @@ async fn take_over_from_a_bucket_needs_the_last_entries_and_continues_after_an_i
     // The operator goes back before any API server has seen the successor.
     let undo = at_old(&["seal", "--undo"]);
     operator.refused(&undo, &["has taken over", "--discard"]);
-    let discard = [&undo[..], &["--discard", text(&taken, "/cluster")]].concat();
+    let discard = [&undo[..], &["--yes", "--discard", text(&taken, "/cluster")]].concat();
     operator.refused(&discard, &["still listens"]);
     drop(nodes);
     assert_eq!(operator.json(&discard)["unsealed_nodes"], json!([1]));
@@ -328,6 +328,6 @@ async fn archive_outlives_killed_archivers_and_leaders() {
     let count = bookings(&cluster.client().await).await.len() as u64;
     assert_eq!(sum(&verified("latest"), "bookings"), count);
 
-    operator.json(&[&archive[..], &["--forget"]].concat());
-    operator.refused(&[&archive[..], &["--forget"]].concat(), &["no node keeps its log"]);
+    operator.json(&[&archive[..], &["--forget", "--yes"]].concat());
+    operator.refused(&[&archive[..], &["--forget", "--yes"]].concat(), &["no node keeps its log"]);
 }

@@ -92,7 +92,10 @@ async fn restored_playground_refuses_refunded_tickets_repeats_no_number_and_audi
     assert_eq!(shop.get(&format!("/bookings/{other}"), &anna).await["status"], "CANCELLED");
     new.run(&format!("lost-sale refund {other}")).exits(1).notes("reopen");
     for names in ["--all", payment] {
-        assert_eq!(new.json(&format!("lost-sale refund {names}"))["sales"][0]["state"], "refunded");
+        assert_eq!(
+            new.json(&format!("lost-sale refund {names} --yes"))["sales"][0]["state"],
+            "refunded"
+        );
     }
     new.run("lost-sale list --all").exits(0).says("rebooked");
     new.await_diagnosis(None);

@@ -182,7 +182,7 @@ fn new_key_and_new_location_each_get_a_backup_at_once() {
 
     let service = cluster.spawn("backup run moved --recipient new.pub");
     cluster.json("backup wait moved");
-    cluster.json("backup archive saved --forget");
+    cluster.json("backup archive saved --forget --yes");
     cluster.json("backup verify moved --identity new");
     assert_eq!(cluster.json("doctor")["backups"].as_array().unwrap().len(), 1);
     stop(service);

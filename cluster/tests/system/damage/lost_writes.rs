@@ -255,8 +255,8 @@ async fn p3_only_record_of_a_sale_survives_a_fork_and_every_repair() {
     assert!(verdict.contains("two histories") && !verdict.contains("damaged"), "{verdict}");
     cluster.run("backup create --from-survivor mixed").exits(1).says("different histories");
     cluster.run("node repair 1 --force").exits(1).says("--discard-fork");
-    cluster.run("node replace 1").exits(1).says("--discard-fork");
-    assert_eq!(cluster.json("node repair 1 --discard-fork")["outcome"], "repaired");
+    cluster.run("node replace 1 --yes").exits(1).says("--discard-fork");
+    assert_eq!(cluster.json("node repair 1 --discard-fork --yes")["outcome"], "repaired");
 
     // The running nodes are further along, but the backup has the history that was asked for.
     let kept = theatre.dir(1).join("store.kept-1");

@@ -322,10 +322,15 @@ async fn rotated_keys_sign_only_once_they_are_saved_and_old_ones_last_until_they
     site.refuses("rowctl keys rotate", "does not match its file");
     site.edit("c", "", "");
 
-    host.run("ROWLOCK_KILL_POINTS=points rowctl keys rotate token ticket backup").exits(KILLED);
+    site.refuses("rowctl keys rotate ticket", "add --yes");
+    host.run("ROWLOCK_KILL_POINTS=points rowctl keys rotate token ticket backup --yes")
+        .exits(KILLED);
     site.take_starts();
-    let rotated =
-        host.run("rowctl keys rotate token --output json").exits(0).notes("door phones").json();
+    let rotated = host
+        .run("rowctl keys rotate token --yes --output json")
+        .exits(0)
+        .notes("door phones")
+        .json();
     assert_eq!(site.take_starts(), ["api-a", "api-b", "backup-run-c", "api-a", "api-b"]);
 
     let keys = host.read("etc/machine-b/token.key");
@@ -369,7 +374,7 @@ fn p1_cluster_and_its_successor_are_never_started_side_by_side() {
         |it: &Output| it.stdout.contains("new/restore --take-over"),
     );
     host.run(&format!("{APPLY} --dry-run")).exits(1).notes("new/restore --take-over");
-    host.run("new/restore --dry-run").exits(0).says("written for a take-over");
+    host.run("new/restore --dry-run").exits(1).says("written for a take-over");
 
     site.stop_small_cluster("a");
     host.run("new/restore").exits(0);
@@ -384,7 +389,8 @@ fn p1_cluster_and_its_successor_are_never_started_side_by_side() {
 
     // The operator goes back as the manual says, and the current context still leads to the successor.
     site.stop_small_cluster("b");
-    host.run(&abandon).exits(0);
+    host.run(&abandon).exits(1).notes("add --yes");
+    host.run(&format!("{abandon} --yes")).exits(0);
     host.run(&format!("{APPLY} --yes")).exits(1).notes("abandon --undo");
     let diagnosis = host.run("rowctl doctor").exits(1).says("abandoned: ");
     assert!(!diagnosis.stdout.contains(APPLY), "{diagnosis}");
@@ -426,13 +432,13 @@ fn check_seal_outlasts_plain_restore(site: &Site) {
     assert!(!diagnosis.stdout.contains("seal --undo"), "{diagnosis}");
 
     let undo = "rowctl backup seal --undo --context shop-old";
-    let discard = format!("{undo} --discard {successor}");
+    let discard = format!("{undo} --discard {successor} --yes");
     host.run(undo).exits(1).notes(&format!("--discard {successor}"));
     host.run(&discard).exits(1).notes("still listens");
 
     let abandon = format!("rowctl backup abandon {successor} --context shop-old");
     host.run(&format!("{abandon} --yes")).exits(0).notes("seems to be running");
-    host.run(&format!("{abandon} --undo")).exits(0);
+    host.run(&format!("{abandon} --undo --yes")).exits(0);
 
     site.stop_small_cluster("c");
     host.run(&discard).exits(0).says("sells again");

@@ -156,7 +156,7 @@ fn replace_third_node(mut site: Site, file: &str) {
     site.services.retain(|(unit, _)| unit != UNIT);
     site.host.write_cluster_file(&file.replace("name = \"c\"", "name = 'c'\nnode = 4"));
     // The machine still answers, so its backup service keeps its certificate.
-    eventually(|| site.host.run("rowctl node replace 3"), Output::is_success)
+    eventually(|| site.host.run("rowctl node replace 3 --yes"), Output::is_success)
         .says("rowctl cluster apply --context shop")
         .notes("Revoked: node/3.")
         .notes("rowctl cert revoke --machine c --context shop");

@@ -130,7 +130,7 @@ async fn p10_rendered_pods_sell_and_change_members_only_by_rowctl() {
     // A founder's pod becomes another node.
     restart_without_volume(&mut kubelet, third, "c").await;
     kubelet.lose_volume(third).await;
-    assert_eq!(kubelet.rowctl("node replace 3")["node"], 5);
+    assert_eq!(kubelet.rowctl("node replace 3 --yes")["node"], 5);
     issue(&kubelet, "node", "5");
     kubelet.apply("trial", &format!("{values},node.ids.3=5"));
     assert_eq!(templates(&kubelet), before);
@@ -142,7 +142,7 @@ async fn p10_rendered_pods_sell_and_change_members_only_by_rowctl() {
     kubelet.wait(first, async |it| it.log(first).contains("certificates were read again")).await;
 
     kubelet.rowctl("node drain 4");
-    kubelet.rowctl("node remove 4");
+    kubelet.rowctl("node remove 4 --yes");
     kubelet.stop(fourth).await;
     assert_eq!(members(&kubelet), ["1 in a", "2 in b", "5 in c"]);
     assert_eq!(kubelet.rowctl("verify")["ok"], true);

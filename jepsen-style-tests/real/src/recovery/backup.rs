@@ -298,7 +298,9 @@ impl Backups {
         let mut kept = location::backups(Path::new(&self.location));
         kept.retain(|name| name.as_str() >= base);
         let keep = format!("--keep-last={}", kept.len());
-        for command in [&["prune", &keep][..], &["merge", "--older-than-minutes=0"], &["verify"]] {
+        for command in
+            [&["prune", "--yes", &keep][..], &["merge", "--older-than-minutes=0"], &["verify"]]
+        {
             let args = [&["backup"], command, &[&self.location]].concat();
             self.rowctl.run_interrupted(&args, &mut self.random).await?.ok()?;
         }

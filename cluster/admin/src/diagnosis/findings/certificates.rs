@@ -324,7 +324,7 @@ impl Checks<'_> {
         let why = "Whoever has their machines or disks can still call the cluster with them.";
         let mut finding = Finding::new("certificate-not-revoked", REVOKING_MANUAL, &what, why);
         for holder in holders {
-            let revoke = self.commands.cert(&format!("revoke {holder}{flag}"));
+            let revoke = self.commands.cert(&format!("revoke {holder}{flag} --yes"));
             finding = finding.cure("Revoke it", &revoke);
         }
         Some(finding.cure("Tell all machines", &self.commands.apply()))

@@ -71,7 +71,7 @@ pub async fn lose(cluster: &mut Cluster, site: &Site, events: &[EventId], seed: 
     check_ranking(cluster, &at_old, &lost, &ends(&created)?).await?;
 
     let new = operator.start_successor(cluster).await?;
-    let (at_new, restore) = (at_old.at(&new), ["backup", "restore", &location]);
+    let (at_new, restore) = (at_old.at(&new), ["backup", "restore", "--yes", &location]);
     let restored = at_new.run_interrupted(&restore, &mut operator.random).await;
     if !restored.as_ref().is_ok_and(|exit| exit.stderr.contains(DONE_ALREADY)) {
         succeeded(restored)?;

@@ -36,7 +36,7 @@ pub(crate) async fn lose(cluster: &mut Cluster, site: &Site, seed: u64) -> Targe
     let certs = format!("--certs={}", cluster.layout().data.join("certs").display());
     for node in &lost {
         let listen = cluster.free_address(operator.random.random())?;
-        let command = ["node", "replace", &node.to_string(), &listen.to_string(), &certs];
+        let command = ["node", "replace", &node.to_string(), &listen.to_string(), &certs, "--yes"];
         let expected = operator.run(&rowctl, &command, &[]).await?;
         let new = expected["node"].as_u64();
         cluster.join(new.ok_or_else(|| found(format!("no node in {expected}")))?, listen)?;

@@ -104,8 +104,8 @@ impl Operator<'_> {
         flags: &[&str],
     ) -> Result<(), Error> {
         let (rowctl, id) = (Rowctl::of(cluster)?, node.to_string());
-        let command = ["node", "repair", &id];
-        let mut result = self.run(&rowctl, &[&command, flags].concat(), STEPS).await?;
+        let command = ["node", "repair", &id, "--yes"];
+        let mut result = self.run(&rowctl, &[&command[..], flags].concat(), STEPS).await?;
         if result["outcome"] == "waiting-for-start" {
             cluster.restart(node)?;
             let alone = [(node, cluster.direct_address(node)?)].into();
@@ -127,17 +127,17 @@ impl Operator<'_> {
         flags: &[&str],
     ) -> Result<(), Error> {
         let (rowctl, id) = (Rowctl::of(cluster)?, node.to_string());
-        let command = ["node", "repair", &id];
+        let command = ["node", "repair", &id, "--yes"];
         let (kills_repaired, kills_command): (bool, bool) = self.random.random();
         let first_step = self.random.random_range(0..PROGRESS.len());
         let victim =
             if kills_repaired { node } else { busiest_leader(cluster, Some(node)).await? };
 
-        let mut running = rowctl.spawn(&[&command, flags].concat())?;
+        let mut running = rowctl.spawn(&[&command[..], flags].concat())?;
         if !self.reaches(&mut running, &PROGRESS[first_step..]).await {
             // The repair ended before that step, so a second one is struck at its beginning.
             succeeded(running.ended(STEP_MAX).await)?;
-            running = rowctl.spawn(&["node", "repair", &id, "--force"])?;
+            running = rowctl.spawn(&["node", "repair", &id, "--force", "--yes"])?;
             if !self.reaches(&mut running, PROGRESS).await {
                 return succeeded(running.ended(STEP_MAX).await).map(drop);
             }

@@ -194,7 +194,7 @@ impl Operator<'_> {
         struck: Option<&mut Cluster>,
     ) -> Result<u64, Error> {
         // The lease of an API server that was killed earlier must run out.
-        let mut command = vec!["backup", "seal", location, "--drain-seconds=90"];
+        let mut command = vec!["backup", "seal", location, "--drain-seconds=90", "--yes"];
         command.extend(self.site.lists_lag.then_some("--abandon=user-lists"));
         let (clock, deadline) = (self.site.record.clock(), Instant::now() + 3 * STEP_MAX);
 
