@@ -308,8 +308,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, instance: a, kind: superseded }
             exp_annotations:
-              summary: "a still runs, although its cluster was restored elsewhere"
-              runbook: docs/operate/backups.md#lineage
+              summary: "a has sealed itself, since its cluster was restored elsewhere"
+              runbook: docs/operate/backups.md#one-cluster-sells
 
   - name: a message broker refuses events
     interval: 1m

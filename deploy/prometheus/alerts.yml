@@ -185,8 +185,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ with $labels.cluster }}{{ . }}: {{ end }}{{ $labels.instance }} still runs, although its cluster was restored elsewhere"
-          runbook: docs/operate/backups.md#lineage
+          summary: "{{ with $labels.cluster }}{{ . }}: {{ end }}{{ $labels.instance }} has sealed itself, since its cluster was restored elsewhere"
+          runbook: docs/operate/backups.md#one-cluster-sells
 
       - alert: NodeSlow
         expr: |

@@ -10740,8 +10740,8 @@ pub mod backup_client {
                 .insert(GrpcMethod::new("rowlock.v1.Backup", "Finished"));
             self.inner.unary(req, path, codec).await
         }
-        /// Reports whether a location knows a cluster that was restored from this one. If so, a node without a seal raises the
-        /// alarm `superseded`.
+        /// Reports whether a location knows a cluster that was restored from this one. If so, a node without a seal seals
+        /// itself, and raises the alarm `superseded`. If not, it lifts the seal that the same location has caused.
         pub async fn report_successor(
             &mut self,
             request: impl tonic::IntoRequest<super::SuccessorReport>,
@@ -10848,8 +10848,8 @@ pub mod backup_server {
             tonic::Response<super::BackupFinishedReply>,
             tonic::Status,
         >;
-        /// Reports whether a location knows a cluster that was restored from this one. If so, a node without a seal raises the
-        /// alarm `superseded`.
+        /// Reports whether a location knows a cluster that was restored from this one. If so, a node without a seal seals
+        /// itself, and raises the alarm `superseded`. If not, it lifts the seal that the same location has caused.
         async fn report_successor(
             &self,
             request: tonic::Request<super::SuccessorReport>,

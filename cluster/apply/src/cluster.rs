@@ -101,7 +101,8 @@ impl Cluster {
         });
 
         Some(Self {
-            is_sealed: with_alarm("sealed").is_some(),
+            // A node that has only taken on its peer's seal calls it `sealed`, whatever its cause.
+            is_sealed: with_alarm("sealed").is_some() && successor.is_none(),
             successor,
             last_node: nodes.keys().copied().fold(record.last_node, u64::max),
             has_begun: answers.values().flat_map(|(status, _)| &status.replicas).any(has_begun),

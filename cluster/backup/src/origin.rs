@@ -16,6 +16,9 @@ use super::Manifest;
 
 /// Bytes of a backup's id that messages show.
 const SHOWN_ID_BYTES: usize = 6;
+/// The end of the id to which a playground or a rehearsal is bound. So no real restore can continue in such a copy, and
+/// its backups say what it is.
+const COPY_SUFFIX: &[u8] = b" for a copy";
 
 pub(super) fn unix_ms(time: Timestamp) -> u64 {
     u64::try_from(time.as_millisecond()).unwrap_or(0)
@@ -35,6 +38,16 @@ pub(super) fn of(manifest: &Manifest) -> v1::BackupOrigin {
     }
 }
 
+/// Like [`of`], for a playground or a rehearsal.
+pub(super) fn of_copy(manifest: &Manifest) -> v1::BackupOrigin {
+    let original = of(manifest);
+    v1::BackupOrigin { id: [&original.id[..], COPY_SUFFIX].concat().into(), ..original }
+}
+
+pub(super) fn is_copy(backup: &v1::BackupOrigin) -> bool {
+    backup.id.ends_with(COPY_SUFFIX)
+}
+
 /// Returns the identity of the state at which `cluster` got the seal with this id.
 pub(super) fn of_seal(cluster: &str, seal: &str, paused: Timestamp) -> v1::BackupOrigin {
     v1::BackupOrigin {
@@ -47,7 +60,8 @@ pub(super) fn of_seal(cluster: &str, seal: &str, paused: Timestamp) -> v1::Backu
 fn describe(backup: &v1::BackupOrigin) -> String {
     let began = Timestamp::from_millisecond(backup.began_unix_ms.cast_signed()).unwrap_or_default();
     let id = hex::encode(backup.id.get(..SHOWN_ID_BYTES).unwrap_or_default());
-    format!("backup {id} of cluster {}, from {began}", hex::encode(&backup.cluster))
+    let kind = if is_copy(backup) { "a trial copy of backup" } else { "backup" };
+    format!("{kind} {id} of cluster {}, from {began}", hex::encode(&backup.cluster))
 }
 
 /// Fails if a node has recorded another backup. Returns true if one has recorded this backup.

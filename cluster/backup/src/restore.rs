@@ -8,6 +8,7 @@
 //! - It breaks off: the next try does the rest. Any other backup is refused from the first try on (`origin.rs`).
 //! - The backup has a cluster version that a node does not support: it is refused before anything is sent.
 //! - The backup is damaged: all files are checked before the first is sent.
+//! - The location does not take the record of the restore: no node is changed, so no successor sells unrecorded.
 
 pub mod reconcile;
 mod summary;
@@ -18,7 +19,7 @@ use std::io::BufReader;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use bytes::Bytes;
 use futures_util::future::try_join_all;
 use futures_util::{Stream, StreamExt as _, stream};
@@ -33,7 +34,7 @@ use super::api_files::Unpacked;
 use super::differences::{self, Difference};
 use super::divide::Division;
 use super::source::ShardEnd;
-use super::{Manifest, check, mib, origin};
+use super::{Manifest, check, lineage, mib, origin};
 
 /// Time for replicas to get the state from the first one, once all shards have begun.
 const COPIED_WAIT_MAX: Duration = Duration::from_secs(60 * 60);
@@ -72,11 +73,23 @@ pub struct RestoredShard {
     pub nodes: Vec<u64>,
 }
 
+/// The relation of the new cluster to the one that was backed up.
+#[derive(Clone, Copy, Debug)]
+pub enum Role<'a> {
+    /// A playground or a rehearsal, beside which the old cluster sells on.
+    Copy,
+    /// It takes the old cluster's place, and records that in `location`.
+    Successor { location: &'a Path, chosen: &'a Manifest, ends: &'a [ShardEnd] },
+    /// Likewise, but the location is read-only.
+    UnrecordedSuccessor,
+}
+
 /// Begins the cluster at `endpoints` with the backup in `dir`, and waits until every replica has its state.
 pub async fn begin(
     endpoints: &[String],
     dir: &Path,
     scratch: &Path,
+    role: Role<'_>,
     reporter: Reporter,
 ) -> anyhow::Result<Restored> {
     let manifest = checked(dir, reporter)?;
@@ -87,8 +100,16 @@ pub async fn begin(
     check_fit(&map, &manifest)?;
     let (size, old, new) = (mib(manifest.bytes()), manifest.shards.len(), map.shards.len());
     let nodes = ready_nodes(&map, manifest.cluster_version()).await?;
-    let (backup, begins) = (origin::of(&manifest), begins(&manifest, new));
+    let backup = match role {
+        Role::Copy => origin::of_copy(&manifest),
+        Role::Successor { .. } | Role::UnrecordedSuccessor => origin::of(&manifest),
+    };
+    let begins = begins(&manifest, new);
     let left = unrestored(&begins, &nodes, origin::check(&map, &backup).await?)?;
+
+    // P1: a shard sells as soon as it has its state, so the record that seals the old cluster comes first.
+    Box::pin(record(role, &map, left.is_empty(), reporter)).await?;
+
     if !left.is_empty() {
         origin::claim(&map, &backup).await?;
         origin::record_take_over(&map, None).await;
@@ -100,7 +121,7 @@ pub async fn begin(
         reporter.note("all shards are restored already");
     } else if new == old {
         reporter.note(&format!("restoring {old} shards ({size})"));
-        send_all(&map, &left, (dir, &manifest), &reporter.progress_of_bytes()).await?;
+        send_all(&map, &left, (dir, &manifest), &backup, &reporter.progress_of_bytes()).await?;
     } else {
         reporter
             .note(&format!("restoring {old} shards ({size}), divided among the cluster's {new}"));
@@ -130,6 +151,37 @@ pub async fn begin(
         is_unchanged,
         reuses_numbers: version.is_some_and(|it| it < ClusterVersion::V3),
     })
+}
+
+/// Records a successor in its location, or warns that it has no record.
+async fn record(
+    role: Role<'_>,
+    map: &v1::ClusterMap,
+    is_repeated: bool,
+    reporter: Reporter,
+) -> anyhow::Result<()> {
+    let failed = |error: anyhow::Error| {
+        anyhow!(
+            "could not record the restore in the location ({error:#}), so nothing was restored. The old cluster needs \
+             that record to seal itself if it returns. Get write access, or add --read-only-location, and keep the old \
+             cluster stopped yourself"
+        )
+    };
+
+    let is_recorded = match role {
+        Role::Copy => return Ok(()),
+        Role::Successor { location, chosen, ends } => {
+            let recorded = lineage::record_restore(location, chosen, ends, map, is_repeated);
+            Box::pin(recorded).await.map_err(failed)?
+        }
+        Role::UnrecordedSuccessor => false,
+    };
+    if !is_recorded {
+        reporter.note(
+            "warning: no location records this restore. Keep the old cluster stopped, or both can sell the same seats",
+        );
+    }
+    Ok(())
 }
 
 /// Returns the manifest of a plain backup whose files are all whole.
@@ -186,6 +238,7 @@ async fn send_all(
     map: &v1::ClusterMap,
     left: &[u32],
     (dir, manifest): (&Path, &Manifest),
+    backup: &v1::BackupOrigin,
     progress: &ProgressBar,
 ) -> anyhow::Result<()> {
     let left = || manifest.shards.iter().filter(|shard| left.contains(&shard.shard));
@@ -199,7 +252,7 @@ async fn send_all(
             .with_context(|| format!("shard {} has no replica in the cluster map", shard.shard))?;
         let head = v1::RestoreHead {
             shard: shard.shard,
-            backup: Some(origin::of(manifest)),
+            backup: Some(backup.clone()),
             moment_unix_ms: origin::unix_ms(manifest.moment_of(shard.shard)),
         };
         let sent = send(&node.addr, head, &dir.join(&shard.file), progress).await;

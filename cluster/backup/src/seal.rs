@@ -13,6 +13,7 @@ use jiff::Timestamp;
 use rowlock_client::Client;
 use rowlock_client::types::ShardId;
 use rowlock_cluster_admin as admin;
+use rowlock_cluster_admin::diagnosis::printable;
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::reporter::Reporter;
 use rowlock_facts::job_consumers::is_job_consumer;
@@ -88,6 +89,7 @@ impl Sealer {
         reporter: Reporter,
     ) -> anyhow::Result<Self> {
         let map = admin::map(&endpoints).await?;
+        check_not_superseded(&map).await?;
         let history = Box::pin(lineage::history_of(&location, &map)).await?;
         let switch = Switch::of(&location, &history)?;
         Ok(Self { endpoints, map, location, history, switch, reporter })
@@ -331,6 +333,20 @@ impl Sealer {
         check_discarded(&nodes, discard).await?;
         Ok(restored)
     }
+}
+
+/// Fails if the nodes have sealed themselves. That seal has no record of a switch, by which it could be finished or undone.
+async fn check_not_superseded(map: &v1::ClusterMap) -> anyhow::Result<()> {
+    let statuses = admin::statuses(map).await;
+    let is_superseded =
+        |it: &&v1::StatusReply| it.alarms.iter().any(|alarm| alarm.kind == "superseded");
+    let Some(status) = statuses.values().flatten().find(is_superseded) else { return Ok(()) };
+
+    let successor = printable(&status.successor);
+    bail!(
+        "this cluster has sealed itself, since cluster {successor} was restored in its place. To go back and LOSE all \
+         that it has sold, stop it for good, and run `rowctl backup abandon LOCATION {successor}`"
+    )
 }
 
 /// Fails unless the operator has given every successor up, and stopped it. Takes the nodes' addresses by cluster.

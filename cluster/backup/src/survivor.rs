@@ -39,7 +39,7 @@ use self::histories::{Selection, Source};
 use super::catalog::Catalog;
 use super::destination::{Destination, Stored};
 use super::keys::Identities;
-use super::lineage::{Identity, Stores};
+use super::lineage::{Identity, Stores, member};
 use super::log_archive::Covered;
 use super::source::{self, Choice, LogId, PrivateDir, ShardPlan};
 use super::{Manifest, Shard, time};
@@ -291,7 +291,14 @@ pub async fn create(
     }
     progress.finish_and_clear();
     let survivor = Some(Report { warning: WARNING.to_owned(), shards: reports });
-    let lineage = Some(Identity { stores, first_seen: began, ..Identity::default() });
+
+    // A restore of this backup asks these addresses whether the cluster still runs.
+    let mut identity = Identity { stores, first_seen: began, ..Identity::default() };
+    if let Ok(map) = admin::map(endpoints).await {
+        identity.is_sealed = member::is_sealed(admin::statuses(&map).await.values().flatten());
+        identity.nodes = map.nodes.into_iter().map(|node| node.addr).collect();
+    }
+    let lineage = Some(identity);
     destination
         .finish(Manifest { survivor, lineage, ..Manifest::new(cluster, began, shards) })
         .await

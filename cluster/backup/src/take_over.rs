@@ -34,6 +34,8 @@ const POLL_SEALING: Duration = Duration::from_millis(50);
 const SEALING_MAX: Duration = Duration::from_secs(120);
 /// Interval of the rounds otherwise. Those without entries show early that a node has lost its staged rows.
 const ROUND_INTERVAL: Duration = Duration::from_secs(5);
+/// The new cluster serves already, so its operator must not wait for a store that is down.
+const RECORD_WAIT_MAX: Duration = Duration::from_secs(30);
 const AFTER_A_GAP: &str = "Copy them with `rowctl backup archive --once` at the old cluster, or make a new backup \
                            there. Then run this again";
 
@@ -87,7 +89,16 @@ pub async fn run(
     let take_over =
         TakeOver { map, cluster, catalog: &catalog, base, switch, args, keys, reporter };
     let taken = Box::pin(take_over.run()).await?;
-    lineage::record_restore(place, &base.manifest, &[], &take_over.map, reporter).await;
+
+    // The records of the switch name the successor already. This one outlasts them, since they are pruned with the log.
+    let recorded = lineage::record_restore(place, &base.manifest, &[], &take_over.map, false);
+    let recorded = tokio::time::timeout(RECORD_WAIT_MAX, Box::pin(recorded)).await;
+    if let Err(error) = recorded.context("timed out").flatten() {
+        reporter.note(&format!(
+            "warning: could not record the restore in the location ({error:#}). The take-over is complete, and the \
+             new cluster's first backup will name its predecessor"
+        ));
+    }
     Ok(taken)
 }
 
@@ -148,7 +159,7 @@ pub async fn check_none_started(
     Ok(())
 }
 
-/// Adds to the warning that the old cluster still runs, if the new one's folder was written for a take-over.
+/// Adds to the message that the old cluster still runs, if the new one's folder was written for a take-over.
 pub fn with_reminder(context: &Context, warning: String) -> String {
     let folder = context.folder().ok().flatten();
     match folder.is_some_and(|it| it.dir.join(TAKE_OVER_MARK).exists()) {

@@ -7,7 +7,7 @@
 //! | call a provider, a mail server or another service, or get its credentials | Only settings that are known to be harmless are kept |
 //! | call the organisers' webhooks | Its servers write them to files |
 //! | write to the backups or the pictures | It has no backup service and no credentials, and its pictures are in a directory |
-//! | mark the original as superseded | Its restore records nothing, and its script refuses `--take-over` |
+//! | make the original seal itself | Its restore records nothing, and its script refuses `--take-over` |
 //! | sign tokens, tickets or webhooks that the original accepts | It signs with keys of its own |
 //! | be installed on the original's machines | Their addresses are refused here, and `install` refuses a host with a real cluster |
 //! | take the original's context or folder | It has its own name, which 0.2.0 refuses for this file too |

@@ -89,7 +89,7 @@ pub(super) struct Args {
     /// With --restore: as for `rowctl backup restore`, accept a location from which only a part can be restored.
     #[arg(long, requires = "restore")]
     allow_partial: bool,
-    /// With --restore: do not ask before a doubtful choice of history.
+    /// With --restore: do not ask before a doubtful choice of history. Required for that without a terminal.
     #[arg(long, requires = "restore")]
     yes: bool,
 }
@@ -123,7 +123,7 @@ pub(super) async fn prepare(
         allow_partial: args.allow_partial,
         identity: identity.map(std::path::absolute).transpose()?,
         from_cluster: args.from_cluster.clone(),
-        asks: !args.yes,
+        asks: !args.yes && !args.rehearsal,
         ..source::Args::default()
     };
 
@@ -203,7 +203,7 @@ pub(super) async fn prepare(
 
     if !plan.is_rehearsal()
         && let Some(warning) =
-            Box::pin(lineage::still_runs_in(&catalog, &backup.manifest, None)).await
+            Box::pin(lineage::still_runs_in(&catalog, &backup.manifest, None, &[])).await
     {
         warnings.push(warning);
         setup.takes_over = can_take_over(plan, &catalog, backup, &source);

@@ -223,8 +223,9 @@ async fn start_all(
     }
     if let Some(dir) = &request.restore {
         let endpoints = plan.endpoints();
-        let restored =
-            Box::pin(restore::begin(&endpoints, dir, &request.source.scratch(), reporter)).await?;
+        let scratch = request.source.scratch();
+        let restored = restore::begin(&endpoints, dir, &scratch, restore::Role::Copy, reporter);
+        let restored = Box::pin(restored).await?;
         reporter.note(&restored.effects());
         plan.restoring = false;
         state::write_plan(directory, plan)?;
@@ -236,6 +237,10 @@ async fn start_all(
     if let Some(withheld) = request.isolation(plan).filter(|_| request.apis > 0) {
         reporter.note(&isolation::note(directory, &withheld));
         Box::pin(isolation::forget_original(directory, plan)).await;
+    }
+    let is_sealed = is_sealed(plan).await;
+    if is_sealed {
+        reporter.note("warning: the cluster is sealed, and sells nothing: see `rowctl doctor`");
     }
     for number in 0..request.apis {
         let port = u64::from(request.http_port) + number;
@@ -249,7 +254,10 @@ async fn start_all(
         let target = stop::api_target(api);
         let log = directory.api_log(number);
         listening(&api.http, &target, &log, LISTEN_WAIT).await?;
-        unless_exited(directory, running, Box::pin(ready(&api.http))).await?;
+        // An API server gets ready only once the seal is lifted.
+        if !is_sealed {
+            unless_exited(directory, running, Box::pin(ready(&api.http))).await?;
+        }
     }
     Ok(())
 }
@@ -396,6 +404,13 @@ async fn ready(addr: &str) -> anyhow::Result<()> {
         tokio::time::sleep(POLL).await;
     }
     Ok(())
+}
+
+async fn is_sealed(plan: &PlaygroundPlan) -> bool {
+    let Ok(map) = admin::map(&plan.endpoints()).await else { return false };
+    let statuses = admin::statuses(&map).await;
+    let mut alarms = statuses.values().flatten().flat_map(|status| &status.alarms);
+    alarms.any(|alarm| matches!(alarm.kind.as_str(), "sealed" | "superseded"))
 }
 
 /// Waits until every shard answers a linearizable query.

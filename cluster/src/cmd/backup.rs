@@ -93,9 +93,10 @@ enum Action {
     List(list::Args),
     /// Delete old backups, and the archived log that only they need. The newest backup of each branch stays.
     Prune(prune::Args),
-    /// Give up one history in a location, such as a rehearsal's or an empty cluster's.
+    /// Give up one history in a location, such as an empty cluster's, or a successor's in order to go back.
     ///
-    /// Restores then pass over it, its predecessor's alarm ends, and `prune` lets its last backup expire.
+    /// Restores then pass over it, and `prune` lets its last backup expire. A cluster that has sealed itself for it sells
+    /// again; one that `rowctl backup seal` has sealed does not.
     Abandon(abandon::Args),
     /// Merge the small files of the log archive into one for each hour. Needs no key.
     ///
@@ -123,6 +124,9 @@ enum Action {
     ///
     /// Start its nodes as usual, but without --bootstrap, with a new cluster id (--cluster) and with at least as many
     /// shards as the backup has (--shards). With more, the data is divided among them. Any number of nodes will do.
+    ///
+    /// It refuses while the old cluster answers. It records itself in the location, so that the old cluster seals itself
+    /// if it returns. To try a restore, use `rowctl cluster init --restore --rehearsal` or `rowctl playground --restore`.
     Restore {
         /// A backup, or a location with many: a directory or s3://bucket/prefix [default: the location in the cluster's
         /// folder].
@@ -136,9 +140,8 @@ enum Action {
         /// soon as `rowctl backup seal` has ended it. Writes to the location. See docs/operate/sizing.md#more-shards.
         #[arg(long, conflicts_with_all = ["at", "allow_partial"])]
         take_over: bool,
-        /// Restore although a take-over into this cluster has started. Only if the old cluster is permanently lost.
-        #[arg(long, conflicts_with = "take_over")]
-        abandon_take_over: bool,
+        #[command(flatten)]
+        recovery: recover::Args,
         /// Restore into empty nodes of a cluster that has served before, and give up the sales that it has made.
         #[arg(long)]
         drop_later_sales: bool,
@@ -146,7 +149,7 @@ enum Action {
         /// is named. Exits with 1 if the restore would be refused.
         #[arg(long, conflicts_with = "take_over")]
         dry_run: bool,
-        /// Do not ask for confirmation. Only a terminal is asked; a script gets a warning.
+        /// Do not ask before a doubtful choice of history. Required for that without a terminal.
         #[arg(long, short)]
         yes: bool,
     },
@@ -207,17 +210,10 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
             output.show(&verified, text_of_verified)?;
             Ok(verified.ok)
         }
-        Action::Restore {
-            location,
-            source,
-            abandon_take_over,
-            drop_later_sales,
-            dry_run: true,
-            ..
-        } => {
+        Action::Restore { location, source, recovery, drop_later_sales, dry_run: true, .. } => {
             let (location, source) = defaults.source(location.as_deref(), source)?;
             let source = source::Args { drops_later_sales: drop_later_sales, ..source };
-            let preview = preview::dry_run(&location, &source, abandon_take_over, context);
+            let preview = preview::dry_run(&location, &source, &recovery, context);
             let preview = until_signal(preview, "nothing was changed").await?;
             output.show(&preview, text_of_preview)?;
             Ok(preview.problems.is_empty())
@@ -227,7 +223,7 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
             source,
             targets,
             take_over: false,
-            abandon_take_over,
+            recovery,
             drop_later_sales,
             yes,
             ..
@@ -235,8 +231,7 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
             let (location, source) = defaults.source(location.as_deref(), source)?;
             let source = source::Args { asks: !yes, drops_later_sales: drop_later_sales, ..source };
             let targets = with_pictures_bucket(targets, defaults);
-            let restored =
-                recover::restore(&location, &source, &targets, abandon_take_over, context);
+            let restored = recover::restore(&location, &source, &targets, &recovery, context);
             let restored = until_signal(restored, "run the same command again").await?;
             restored.api_files.iter().for_each(|files| files.note(context));
             output.show(&restored, |restored| text_of_restored(restored, context))?;

@@ -1,9 +1,12 @@
-//! The seal of a cluster that hands over to a successor: its nodes propose no commands any more, so that the two never
-//! sell the same seats. `rowctl backup seal` sets it on every node.
+//! The seal of a cluster that has a successor: its nodes propose no commands any more, so that the two never sell the
+//! same seats. `rowctl backup seal` sets it on every node for a take-over. A node also seals itself when `rowctl` reports
+//! that a backup location has a cluster which was restored in place of this one.
 //!
 //! ```text
 //!   open --> draining --> sealed        while draining, only the consumers of the feeds may write
 //!     ^---------'-----------'           undone, by the seal's own id
+//!
+//!   open <--> superseded                by reports; the stage is `sealed`, and the id names the successor
 //! ```
 //!
 //! It is a file in the data directory rather than replicated state, so it works under every cluster version and is in no
@@ -14,6 +17,7 @@
 //! - The node restarts: the file is read before any group runs. If it is damaged, the node does not start.
 //! - The node has lost the file: it counts as sealed from its handshake with a sealed peer, which precedes any election.
 //! - Two operators seal at once: a seal never goes back to draining, and another one never replaces it.
+//! - A report reaches a node with an operator's seal: it changes nothing, so no report can lift that seal.
 
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
@@ -33,8 +37,13 @@ use tokio::sync::{Mutex, RwLock, RwLockReadGuard};
 use crate::base::meta::{read_checked, write_checked};
 use crate::group::Query;
 
-pub(crate) const ALARM: &str = "sealed";
+const SEALED: &str = "sealed";
+/// It is not raised together with `sealed`, which tells a backup that the successor lacks no sale.
+const SUPERSEDED: &str = "superseded";
+pub(crate) const ALARMS: [&str; 2] = [SEALED, SUPERSEDED];
 pub const FILE: &str = "sealed";
+/// The id of a seal that a report has set is this, and the successor's name. An operator's is random.
+const SUCCESSOR_PREFIX: &[u8] = b"successor ";
 
 /// See the module.
 #[derive(Debug, Default)]
@@ -42,6 +51,8 @@ pub struct Seal {
     /// The stage of `current`, for readers that must not wait.
     pub stage: AtomicI32,
     pub current: Mutex<v1::Seal>,
+    /// The report that has set `current`, likewise.
+    successor: std::sync::Mutex<Option<v1::SuccessorReport>>,
     /// Held for reading by each proposer that has an entry in flight.
     pub proposing: RwLock<()>,
     /// Peers that were sealed when they connected, while this node was not.
@@ -57,7 +68,7 @@ impl Seal {
             return Err(io::Error::other("the file is damaged"));
         }
         tracing::warn!("the cluster is sealed: this node proposes no commands");
-        self.stage.store(seal.stage, Ordering::SeqCst);
+        self.publish(&seal);
         *self.current.lock().await = seal;
         Ok(())
     }
@@ -75,21 +86,77 @@ impl Seal {
             (Stage::Draining | Stage::Sealed, Stage::Draining | Stage::Sealed) => false,
         };
         if let Some(wanted) = wanted.filter(is_allowed) {
-            // No await follows until memory agrees with the file, since the caller may hang up at any of them.
-            *current = if wanted.stage() == Stage::Open {
-                std::fs::remove_file(data.join(FILE)).or_else(unless_missing)?;
-                std::fs::File::open(data)?.sync_all()?;
-                v1::Seal::default()
-            } else {
-                write_checked(data, FILE, &wanted)?;
-                wanted
-            };
-            self.stage.store(current.stage, Ordering::SeqCst);
+            self.store(data, &mut current, wanted)?;
         }
         if current.stage() != Stage::Open {
             drop(self.proposing.write().await);
         }
         Ok(current.clone())
+    }
+
+    /// Seals this node for the successor in `report`. Without one, lifts the seal that the same location has caused.
+    pub async fn report_successor(
+        &self,
+        data: &Path,
+        report: v1::SuccessorReport,
+    ) -> io::Result<()> {
+        let v1::SuccessorReport { location, successor } = report;
+        let mut current = self.current.lock().await;
+
+        let is_of_this_location = report_of(&current).is_some_and(|it| it.location == location);
+        if current.stage() != Stage::Open && !is_of_this_location {
+            return Ok(());
+        }
+
+        let wanted = if successor.is_empty() {
+            v1::Seal::default()
+        } else {
+            let id = [SUCCESSOR_PREFIX, successor.as_bytes()].concat().into();
+            v1::Seal { id, stage: Stage::Sealed.into(), location: location.clone() }
+        };
+        // An archiver repeats its report every few seconds.
+        if wanted == *current {
+            return Ok(());
+        }
+
+        self.store(data, &mut current, wanted)?;
+        // A peer that was followed may be gone when the seal is lifted, and would then keep this node sealed.
+        self.change_sealed_peers(BTreeSet::clear);
+        if successor.is_empty() {
+            tracing::info!(location, "the successor was abandoned: the seal is lifted");
+        } else {
+            tracing::warn!(
+                location,
+                successor,
+                "another cluster was restored in place of this one: this node is sealed"
+            );
+        }
+        Ok(())
+    }
+
+    /// It does not await: a caller may hang up at any await, and memory must agree with the file.
+    fn store(&self, data: &Path, current: &mut v1::Seal, wanted: v1::Seal) -> io::Result<()> {
+        *current = if wanted.stage() == Stage::Open {
+            std::fs::remove_file(data.join(FILE)).or_else(unless_missing)?;
+            std::fs::File::open(data)?.sync_all()?;
+            v1::Seal::default()
+        } else {
+            write_checked(data, FILE, &wanted)?;
+            wanted
+        };
+        self.publish(current);
+        Ok(())
+    }
+
+    fn publish(&self, seal: &v1::Seal) {
+        let mut successor = self.successor.lock().unwrap_or_else(PoisonError::into_inner);
+        *successor = report_of(seal);
+        self.stage.store(seal.stage, Ordering::SeqCst);
+    }
+
+    /// Returns the report that this node is sealed for.
+    pub fn successor(&self) -> Option<v1::SuccessorReport> {
+        self.successor.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Returns the guard that a proposer holds from its check of the commands until their answers.
@@ -151,14 +218,29 @@ impl Seal {
             && !matches!(query, Query::Consumers | Query::Organisations { .. } | Query::Stats)
     }
 
-    pub(crate) fn alarm(&self) -> Option<v1::Alarm> {
+    pub fn alarm(&self) -> Option<v1::Alarm> {
+        if let Some(v1::SuccessorReport { location, successor }) = self.successor() {
+            let detail = format!(
+                "cluster {successor} was restored from the backups in {location}, so this one is sealed"
+            );
+            return Some(v1::Alarm { kind: SUPERSEDED.to_owned(), detail, shard: None });
+        }
+
         let detail = match self.stage() {
             Stage::Open => return None,
             Stage::Draining => "`rowctl backup seal` has stopped sales, and is not done",
+            Stage::Sealed if !self.is_sealed_here() => "another node is sealed, so this one is too",
             Stage::Sealed => "`rowctl backup seal` has ended all writes",
         };
-        Some(v1::Alarm { kind: ALARM.to_owned(), detail: detail.to_owned(), shard: None })
+        Some(v1::Alarm { kind: SEALED.to_owned(), detail: detail.to_owned(), shard: None })
     }
+}
+
+/// Returns the report that has set `seal`; `None` for an operator's seal.
+fn report_of(seal: &v1::Seal) -> Option<v1::SuccessorReport> {
+    let name = seal.id.strip_prefix(SUCCESSOR_PREFIX)?;
+    let successor = String::from_utf8_lossy(name).into_owned();
+    Some(v1::SuccessorReport { location: seal.location.clone(), successor })
 }
 
 fn unless_missing(error: io::Error) -> io::Result<()> {

@@ -37,9 +37,9 @@ use crate::backup::{last_backup, restored_from};
 use crate::base::clock::Clock;
 use crate::base::meta::CurrentMap;
 use crate::base::version::Versions;
+use crate::group::seal::Seal;
 use crate::group::{Group, Groups};
 use crate::health::integrity::Suspension;
-use crate::health::superseded::Successors;
 use crate::membership::host::{await_founders, founders};
 use crate::membership::upgrade;
 use crate::net::Transports;
@@ -73,7 +73,7 @@ pub(crate) struct Service {
     pub(crate) store: Arc<Store>,
     /// Locked while a checkpoint of the store exists.
     pub(crate) checkpointing: Arc<Mutex<()>>,
-    pub(crate) successors: Arc<Successors>,
+    pub(crate) seal: Arc<Seal>,
 }
 
 type Parts = BoxStream<'static, Result<v1::SavedPart, Status>>;
@@ -272,9 +272,8 @@ impl Service {
         if report.location.len() + report.successor.len() > REPORT_BYTES_MAX {
             return Err(Status::invalid_argument("the report is too long"));
         }
-        let (data, successors) = (Arc::clone(&self.data), Arc::clone(&self.successors));
-        let written = blocking(move || successors.report(&data, report)).await?;
-        written.map_err(|error| Status::internal(format!("store the successor: {error}")))?;
+        let stored = self.seal.report_successor(&self.data, report).await;
+        stored.map_err(|error| Status::internal(format!("store the seal: {error}")))?;
         Ok(Response::new(v1::SuccessorReportReply {}))
     }
 }

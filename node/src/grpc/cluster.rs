@@ -79,7 +79,7 @@ impl Service {
     ) -> Result<Response<v1::StatusReply>, Status> {
         let reading = self.clock.reading(self.clock.now());
         let disk = self.health.disk_usage();
-        let superseded = self.health.successors.first().unwrap_or_default();
+        let superseded = self.health.seal.successor().unwrap_or_default();
         Ok(Response::new(v1::StatusReply {
             node: self.here.0,
             cluster: Bytes::copy_from_slice(&self.map.borrow().layout.cluster.0),

@@ -8,8 +8,7 @@
 //!  pulse (a thread) ──> pace.rs ──> alarms ──> Status, metrics, log
 //!  the store's reserve ──────────────^  ├────> Group::propose: by Growth
 //!  peers' reports, with each clock check└────> handover.rs, leader_rebalance.rs
-//!  an operator ──> group/seal.rs ──> the alarm `sealed`, and the proposers
-//!  a backup location ──> superseded.rs ──> the alarm `superseded`
+//!  an operator, or a backup location ──> group/seal.rs ──> the alarms `sealed` and `superseded`, and the proposers
 //! ```
 //!
 //! Invariants:
@@ -25,7 +24,6 @@ pub mod integrity;
 pub mod leader_rebalance;
 mod pace;
 pub(crate) mod remote;
-pub mod superseded;
 
 use crate::base::meta::Marker;
 use crate::base::metrics::KindLabel;
@@ -234,7 +232,6 @@ pub struct Health {
     any_low: AtomicBool,
     state: Mutex<State>,
     pub(crate) seal: Arc<Seal>,
-    pub(crate) successors: Arc<superseded::Successors>,
     /// Set while an operator wants this node to lead no shards.
     pub leader_drain: Marker<()>,
     /// True while the cluster keeps its leaders together. `leader_rebalance.rs` sets it.
@@ -244,14 +241,13 @@ pub struct Health {
 
 impl Health {
     pub fn new(slow_sync: Duration, metrics: Arc<Metrics>) -> Self {
-        let (state, seal, successors) = (Mutex::default(), Arc::default(), Arc::default());
+        let (state, seal) = (Mutex::default(), Arc::default());
         let leader_drain = Marker::new("leaders-drained");
         Self {
             slow_sync,
             any_low: AtomicBool::new(false),
             state,
             seal,
-            successors,
             leader_drain,
             leaders_together: AtomicBool::new(false),
             metrics,
@@ -302,10 +298,11 @@ impl Health {
         });
         // The log may be on the disk that hangs.
         drop(state);
-        let sealed = i64::from(self.seal.is_set());
-        self.metrics.alarm.get_or_create(&KindLabel { kind: seal::ALARM }).set(sealed);
-        let superseded = i64::from(self.superseded().is_some());
-        self.metrics.alarm.get_or_create(&KindLabel { kind: superseded::ALARM }).set(superseded);
+        let seal_alarm = self.seal.alarm();
+        for kind in seal::ALARMS {
+            let is_raised = seal_alarm.as_ref().is_some_and(|alarm| alarm.kind == kind);
+            self.metrics.alarm.get_or_create(&KindLabel { kind }).set(i64::from(is_raised));
+        }
         self.metrics.stalled_seconds.inc_by(stalled.as_secs_f64());
         self.metrics.disk_reserve_bytes.set(gauge_value(usage.reserve_bytes));
         for line in lines.into_iter().flatten() {
@@ -343,18 +340,7 @@ impl Health {
             detail: alarm.detail.clone(),
             shard: None,
         };
-        self.state()
-            .alarms
-            .iter()
-            .map(alarm)
-            .chain(self.seal.alarm())
-            .chain(self.superseded())
-            .collect()
-    }
-
-    /// A sealed cluster sells nothing, so its successor is no danger.
-    fn superseded(&self) -> Option<v1::Alarm> {
-        self.successors.alarm().filter(|_| !self.seal.is_set())
+        self.state().alarms.iter().map(alarm).chain(self.seal.alarm()).collect()
     }
 
     pub fn has_alarm(&self) -> bool {

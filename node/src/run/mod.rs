@@ -329,7 +329,6 @@ impl Core {
 
         let health = Arc::new(Health::new(config.disk.slow_sync(), Arc::clone(&metrics)));
         health.seal.load(&config.data).await.context("read the file `sealed`")?;
-        health.successors.load(&config.data);
         health.leader_drain.load(&config.data);
         let _pulse =
             health.start_pulse(&store, shutdown.child_token()).context("start a thread")?;
@@ -558,7 +557,6 @@ impl Core {
             shutdown: shutdown.clone(),
         });
 
-        let successors = Arc::clone(&health.successors);
         let compaction = Compaction {
             store: Arc::clone(&store),
             groups: Arc::clone(&groups),
@@ -602,7 +600,7 @@ impl Core {
             staging: Arc::default(),
             store: Arc::clone(&store),
             checkpointing: Arc::default(),
-            successors,
+            seal: Arc::clone(&health.seal),
         })
         .max_decoding_message_size(net::MESSAGE_BYTES_MAX)
         .max_encoding_message_size(net::MESSAGE_BYTES_MAX);

@@ -20,7 +20,7 @@ impl Succession {
     /// Adds the nodes' alarms to the facts of the backup location.
     #[must_use]
     pub fn with_alarms(mut self, is_sealed: bool, successor: Option<String>) -> Self {
-        // Nodes keep their alarm until the backup service ends it, and that service may be among those to start.
+        // Nodes keep their seal until the backup service lifts it, and that service may be among those to start.
         let reported = successor.filter(|name| !self.abandoned.contains(name));
 
         self.successor = self.successor.or(reported);

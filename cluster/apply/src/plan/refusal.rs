@@ -172,7 +172,7 @@ fn superseded(successor: &str, flags: &str) -> String {
          stopped, and use the context or the folder of that one. To go back on purpose, and lose all that it has sold, \
          stop it for good, run `rowctl backup abandon {}{flags}`, and repeat this command. If this cluster's backups \
          have expired, first start only its nodes with `systemctl`, and run `rowctl backup create{flags}`. If the \
-         nodes' alarm stays, end it with `rowctl backup archive --once{flags}`",
+         nodes stay sealed, lift that with `rowctl backup archive --once{flags}`",
         quoted(successor)
     )
 }

@@ -1,6 +1,6 @@
 //! Sorts the backups and archives of a location into histories, and links each to its predecessor.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use rowlock_location::Location;
@@ -40,7 +40,7 @@ pub struct History {
 
 impl History {
     /// Returns a history of which no identity was written.
-    fn named(name: &str, first_seen: Timestamp) -> Self {
+    pub(super) fn named(name: &str, first_seen: Timestamp) -> Self {
         let identity = Identity { id: id_of(name), first_seen, ..Identity::default() };
         Self { name: name.to_owned(), identity, ..Self::default() }
     }
@@ -48,6 +48,11 @@ impl History {
     /// Returns the time of its restore, or else the earliest at which it is known to have run.
     pub fn began(&self) -> Timestamp {
         self.restore.as_ref().map_or(self.identity.first_seen, |restore| restore.at)
+    }
+
+    /// Returns true for a restored playground or a rehearsal.
+    pub(super) fn is_copy(&self) -> bool {
+        self.identity.predecessor.as_ref().is_some_and(|origin| origin.is_copy)
     }
 
     /// Returns false if the log positions show that a later backup is of another history.
@@ -86,13 +91,18 @@ pub struct Lineage {
     pub histories: Vec<History>,
     /// Errors of records that can't be read.
     pub problems: Vec<String>,
+    /// Names of the abandoned histories, also of those that have left nothing else in the location.
+    pub(super) abandoned: BTreeSet<String>,
+    /// True if a record that can't be read may say that another one is abandoned.
+    pub(super) may_lack_abandoned: bool,
 }
 
 impl Lineage {
     /// Reads the records, and sets the history of each backup. The backups come oldest first.
     pub async fn read(location: &Location, backups: &mut [Backup]) -> anyhow::Result<Self> {
-        let Records { identities, restores, abandoned, problems } = Records::read(location).await?;
-        let mut lineage = Self { histories: Vec::new(), problems };
+        let Records { identities, restores, abandoned, problems, may_lack_abandoned } =
+            Records::read(location).await?;
+        let mut lineage = Self { problems, may_lack_abandoned, ..Self::default() };
         let mut identities: Vec<_> = identities.into_iter().collect();
         identities.sort_by_key(|(_, identity)| identity.first_seen);
         let mut left = identities.iter().peekable();
@@ -126,6 +136,9 @@ impl Lineage {
             history.is_abandoned =
                 abandoned.get(&history.name).is_some_and(|it| history.began() <= it.at);
         }
+
+        let is_in_force = |name: &String| lineage.get(name).is_none_or(|it| it.is_abandoned);
+        lineage.abandoned = abandoned.into_keys().filter(is_in_force).collect();
         Ok(lineage)
     }
 
@@ -226,7 +239,8 @@ impl Lineage {
                 .is_none_or(|it| it.name == *cluster && it.shards.iter().all(|it| it.revision > 0))
             {
                 let (id, predecessor) = (id_of(cluster), name.to_owned());
-                self.add_restore(cluster, Restore { id, predecessor, at, is_fork: false });
+                let nodes = successor.nodes.clone();
+                self.add_restore(cluster, Restore { id, predecessor, at, is_fork: false, nodes });
             }
         }
     }
@@ -236,6 +250,7 @@ impl Lineage {
             self.entry(History { is_only_restored: true, ..History::named(name, restore.at) });
         if history.is_only_restored {
             history.identity.id.clone_from(&restore.id);
+            history.identity.nodes.clone_from(&restore.nodes);
         }
         // The restored cluster may have been wiped before its first backup, and its id used for something else.
         let Identity { name, predecessor, .. } = &history.identity;

@@ -38,6 +38,9 @@ pub struct Identity {
 pub struct Origin {
     pub cluster: String,
     pub moment: Timestamp,
+    /// True for a playground or a rehearsal, which does not take the place of `cluster`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_copy: bool,
 }
 
 impl Identity {

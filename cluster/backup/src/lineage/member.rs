@@ -16,12 +16,13 @@ use rowlock_proto::v1;
 use tokio::time::{sleep, timeout};
 
 use super::records::{self, Records};
+use super::superseded::Reading;
 use super::{History, Identity, Origin, Stores, cluster_of};
 use crate::catalog::Catalog;
 use crate::log_archive::{Archive, continuity};
-use crate::time;
+use crate::{origin, time};
 
-const ANSWER_WAIT_MAX: Duration = Duration::from_secs(3);
+pub(super) const ANSWER_WAIT_MAX: Duration = Duration::from_secs(3);
 /// Time for a cluster that has just started to elect its leaders.
 const LEADERS_WAIT_MAX: Duration = Duration::from_secs(15);
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
@@ -75,6 +76,7 @@ pub async fn origin_of(map: &v1::ClusterMap) -> Option<Origin> {
         });
         if let Ok(Some(it)) = asked.await {
             return Some(Origin {
+                is_copy: origin::is_copy(&it),
                 cluster: hex::encode(it.cluster),
                 moment: time::from_ms(it.began_unix_ms),
             });
@@ -83,12 +85,16 @@ pub async fn origin_of(map: &v1::ClusterMap) -> Option<Origin> {
     None
 }
 
-pub(super) fn is_sealed(status: &v1::StatusReply) -> bool {
-    status.alarms.iter().any(|alarm| alarm.kind == "sealed")
+/// Returns true if an operator has sealed these nodes, which means that the location has all their sales. A cluster that
+/// has sealed itself may have sold after its successor's restore, so it must not count: its backups would expire.
+pub(crate) fn is_sealed<'a>(statuses: impl IntoIterator<Item = &'a v1::StatusReply>) -> bool {
+    let alarms = statuses.into_iter().flat_map(|status| &status.alarms);
+    let kinds: Vec<&str> = alarms.map(|alarm| alarm.kind.as_str()).collect();
+    kinds.contains(&"sealed") && !kinds.contains(&"superseded")
 }
 
 impl Observed {
-    async fn of(map: &v1::ClusterMap) -> Self {
+    pub(super) async fn of(map: &v1::ClusterMap) -> Self {
         let nodes: Vec<_> = map.nodes.iter().map(|node| node.addr.clone()).collect();
         let connecting = admin::client(nodes.clone(), ANSWER_WAIT_MAX);
         let (looks, statuses, client) =
@@ -122,7 +128,7 @@ impl Observed {
             events: Some(
                 stats.iter().flatten().map(|it| it.value.events + it.value.archived).sum(),
             ),
-            is_sealed: statuses.values().flatten().any(is_sealed),
+            is_sealed: is_sealed(statuses.values().flatten()),
             accepted_loss: looks.iter().filter_map(accepted_loss).max(),
             ..Identity::default()
         };
@@ -248,20 +254,30 @@ pub struct Member {
     name: String,
     identity: RefCell<Identity>,
     warning: Option<String>,
-    successor: RefCell<Option<String>>,
+    predecessor: Option<String>,
+    /// It holds for as long as the location has the same `records`.
+    reading: RefCell<Reading>,
     /// The records as they were read last.
     records: RefCell<Records>,
     reviewed: Cell<Instant>,
 }
 
 impl Member {
-    /// Finds the cluster's history, and tells its nodes of a successor. For an archive, also records the history.
+    /// Finds the cluster's history, and seals its nodes if it has a successor. For an archive, also records the history.
     pub async fn join(
         location: &Location,
         map: &v1::ClusterMap,
         purpose: Purpose,
     ) -> anyhow::Result<Self> {
         let (catalog, history) = identify(location, map, purpose).await?;
+
+        // A successor may have been abandoned during the wait for the cluster's leaders.
+        let mut reading = Reading::of(&catalog, &history);
+        if reading.successor.is_some() {
+            reading = Reading::of(&Box::pin(Catalog::of_backups(location)).await?, &history);
+        }
+        Box::pin(reading.report(map, location)).await;
+
         let cluster = cluster_of(&history.name);
         let candidates = catalog.lineage.candidates(cluster, &history.identity.stores);
         let follows_loss = candidates
@@ -281,8 +297,9 @@ impl Member {
         }
         let member = Self {
             location: location.clone(),
-            warning: warning(&catalog, &history),
-            successor: RefCell::new(successor(&catalog, &history.name)),
+            warning: warning(&catalog, &history, reading.successor.as_deref()),
+            reading: RefCell::new(reading),
+            predecessor: history.predecessor,
             name: history.name,
             identity: RefCell::new(history.identity),
             records: RefCell::default(),
@@ -291,8 +308,6 @@ impl Member {
         if purpose == Purpose::Archive {
             member.warning.iter().for_each(|warning| tracing::warn!("{warning}"));
             member.watch(map).await;
-        } else {
-            member.report(map).await;
         }
         Ok(member)
     }
@@ -341,7 +356,6 @@ impl Member {
         if let Err(error) = reviewed.context("timed out").flatten() {
             tracing::warn!(error = format!("{error:#}"), "could not update the lineage");
         }
-        self.report(map).await;
     }
 
     async fn review(&self, map: &v1::ClusterMap) -> anyhow::Result<()> {
@@ -370,35 +384,29 @@ impl Member {
         }
         let has_changed = *self.records.borrow() != records;
         if is_due || has_changed {
-            let found = successor(&Catalog::of_backups(&self.location).await?, &self.name);
-            if let Some(successor) = found.as_ref().filter(|_| !identity.is_sealed) {
+            let reading = Reading::of(&Catalog::of_backups(&self.location).await?, &self.history());
+            if let Some(successor) = reading.successor.as_ref().filter(|_| !identity.is_sealed) {
                 tracing::error!("{}", superseded(successor));
             }
-            self.successor.replace(found);
+            self.reading.replace(reading);
             self.records.replace(records);
             self.reviewed.set(Instant::now());
         }
+
+        // The nodes hear only of what was just read, so a location that is away neither seals nor lifts a seal.
+        let reading = self.reading.borrow().clone();
+        Box::pin(reading.report(map, &self.location)).await;
+
         if stored.as_ref() != Some(&merged) {
             records::put(&self.location, &self.name, &merged).await?;
         }
         Ok(())
     }
 
-    async fn report(&self, map: &v1::ClusterMap) {
-        let successor = self.successor.borrow().clone();
-        report(map, &self.location.to_string(), successor).await;
+    fn history(&self) -> History {
+        let (name, predecessor) = (self.name.clone(), self.predecessor.clone());
+        History { name, identity: self.identity(), predecessor, ..History::default() }
     }
-}
-
-/// Raises or ends the nodes' alarm. One that is down learns it from a later report, and earlier releases have none.
-pub async fn report(map: &v1::ClusterMap, location: &str, successor: Option<String>) {
-    let report = v1::SuccessorReport {
-        location: location.to_owned(),
-        successor: successor.unwrap_or_default(),
-    };
-    let tell =
-        async |addr| admin::backup(addr).await.ok()?.report_successor(report.clone()).await.ok();
-    join_all(map.nodes.iter().map(|node| timeout(ANSWER_WAIT_MAX, tell(&node.addr)))).await;
 }
 
 /// Tells all nodes that they lack archived entries. That replaces the report which an old copy brings along, and lasts
@@ -422,42 +430,24 @@ async fn report_lost_writes(map: &v1::ClusterMap, location: &Location, archive: 
     join_all(map.nodes.iter().map(|node| timeout(ANSWER_WAIT_MAX, tell(&node.addr)))).await;
 }
 
-/// Returns a history that may sell the same seats, since it was restored from this one or, later, from a relative.
-pub fn successor(catalog: &Catalog, name: &str) -> Option<String> {
-    successors(catalog, name).pop().map(|it| it.name)
-}
-
-/// Returns all histories that stand in the place of `name`, with its descendants last. One may be listed twice.
-pub(crate) fn successors(catalog: &Catalog, name: &str) -> Vec<History> {
-    let lineage = &catalog.lineage;
-    let Some(own) = lineage.get(name) else { return Vec::new() };
-    let is_later = |it: &&History| {
-        !it.is_abandoned
-            && it.restore.as_ref().is_some_and(|restore| restore.at > own.began())
-            && lineage.root(it) == lineage.root(own)
-    };
-    let descendants = lineage.descendants(name).map(|(it, _)| it);
-    lineage.histories.iter().filter(is_later).chain(descendants).cloned().collect()
-}
-
 fn superseded(successor: &str) -> String {
     format!(
-        "cluster {successor} was restored in place of this one, so both can sell the same seats. \
-         Stop this cluster, or after a rehearsal run `rowctl backup abandon LOCATION {successor}`"
+        "cluster {successor} was restored in place of this one, which is therefore sealed. To sell here again, stop \
+         that one for good, and run `rowctl backup abandon LOCATION {successor}`"
     )
 }
 
-fn warning(catalog: &Catalog, history: &History) -> Option<String> {
+fn warning(catalog: &Catalog, history: &History, successor: Option<&str>) -> Option<String> {
     let (History { name, identity, .. }, location) = (history, &catalog.location);
     let mut others =
         catalog.lineage.histories.iter().filter(|it| it.name != *name && !it.is_abandoned);
     let real = others.rfind(|it| !it.identity.is_empty && !it.shards.is_empty()).map(|it| &it.name);
     let is_new = catalog.lineage.get(name).is_none() && identity.predecessor.is_none();
-    Some(match (successor(catalog, name), real) {
+    Some(match (successor, real) {
         _ if identity.is_sealed => {
             "this cluster is sealed, and sells nothing: back up its successor instead".to_owned()
         }
-        (Some(successor), _) => superseded(&successor),
+        (Some(successor), _) => superseded(successor),
         _ if history.is_abandoned => format!(
             "this cluster is abandoned in {location}, so its backups are neither chosen nor protected: see `rowctl \
              backup abandon --undo`"

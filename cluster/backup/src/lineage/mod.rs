@@ -5,7 +5,7 @@
 //! archive's folder: the cluster id, with a suffix if an earlier history has taken that.
 //!
 //! Owns: recognising a history (`identity`, `histories`), the records (`records`), the choice among histories (`choice`,
-//! `unrelated`), and the parts of a running cluster (`member`) and of a restore (`succession`, `later_sales`).
+//! `unrelated`), and the parts of a running cluster (`member`, `superseded`) and of a restore (`succession`, `later_sales`).
 //!
 //! | what can go wrong | guard |
 //! |---|---|
@@ -16,14 +16,15 @@
 //! | All nodes are repaired or replaced | Discarded stores stay listed, and node ids are never reused: the history goes on |
 //! | A sealed or replaced cluster has the newest backup | Its successor is chosen, and counts first for retention |
 //! | The successor has no backup yet | The predecessor is chosen and kept |
-//! | The old cluster outlives the restore | The restore warns, the old nodes raise an alarm, and both branches are kept |
-//! | The old cluster is switched on again, and has the newest backup | A restore needs `--from-cluster` |
+//! | The old cluster still answers | The restore is refused |
+//! | The old cluster is switched on again | Its archiver or its next backup seals it, and both branches are kept. If it has the newest backup, a restore needs `--from-cluster` |
 //! | `rowctl cluster apply` is run with the folder of a replaced or abandoned cluster | It calls [`succession_of`], and starts nothing |
 //! | A seal is undone after a plain restore | The undo counts every successor in the lineage, like that of a take-over |
 //! | The restore went back too far | A predecessor with entries that were left behind is a branch, and is kept |
 //! | The restore is repeated after the new cluster's first backup | That cluster's own history is no source |
 //! | The restore is repeated after the new cluster has lost all disks | A folder's script is refused, since that cluster's own sales would be dropped. An operator's own choice gets a warning |
-//! | The restore can't write, or a rehearsal's copy is backed up | The nodes name the predecessor. Without a record it is kept |
+//! | The restore can't write its record | It fails before it changes a node. With `--read-only-location`, the nodes name the predecessor, which is kept |
+//! | A restored playground is backed up to the location | Its nodes say that it is a copy, so its predecessor is kept and not sealed |
 //! | A record is damaged | It is reported, and no history expires |
 //! | A release wrote the backups | Log positions and the records of take-overs tell the histories apart. Each is kept |
 //! | A release archived two histories in one folder | The segments are separated when they are listed, and none is pruned |
@@ -36,15 +37,17 @@ pub mod later_sales;
 pub mod member;
 pub mod records;
 pub mod succession;
+pub mod superseded;
 mod unrelated;
 
 pub use self::choice::{State, Summary, text};
 pub use self::histories::{History, Lineage};
 pub use self::identity::{Identity, Origin, Stores};
-pub use self::member::{Member, Purpose, history_of, observe, origin_of, report};
+pub use self::member::{Member, Purpose, history_of, observe, origin_of};
 use self::records::{Abandoned, Restore};
 pub use self::succession::{
-    abandon, awaits_take_over, discard, record_restore, still_runs, still_runs_in, succession_of,
+    abandon, awaits_take_over, discard, lift_seals, record_restore, still_runs, still_runs_in,
+    succession_of,
 };
 
 /// Returns the cluster id in the name of a history.

@@ -26,8 +26,11 @@ pub struct Restore {
     pub id: String,
     pub predecessor: String,
     pub at: Timestamp,
-    /// True if the predecessor was still running then, or has entries that the restore left behind.
+    /// True if the predecessor has entries that the restore left behind.
     pub is_fork: bool,
+    /// Addresses of the new cluster's nodes, which no backup names yet.
+    #[serde(default)]
+    pub nodes: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,6 +59,8 @@ pub(super) struct Records {
     pub(super) abandoned: BTreeMap<String, Abandoned>,
     /// Errors of records that can't be read. They must stop neither a backup nor a restore.
     pub(super) problems: Vec<String>,
+    /// True if one of those may say that a history is abandoned.
+    pub(super) may_lack_abandoned: bool,
 }
 
 impl Records {
@@ -63,6 +68,7 @@ impl Records {
         let (folder, mut all) = (location.folder(FOLDER)?, Self::default());
         let listed: anyhow::Result<Vec<_>> = folder.files().try_collect().await;
         all.problems.extend(listed.as_ref().err().map(|error| format!("{error:#}")));
+        all.may_lack_abandoned = listed.is_err();
         for (file, _) in listed.unwrap_or_default() {
             let read = match file.split_once('-') {
                 Some((Identity::KIND, name)) => get(&folder, name, &mut all.identities).await,
@@ -70,6 +76,7 @@ impl Records {
                 Some((Abandoned::KIND, name)) => get(&folder, name, &mut all.abandoned).await,
                 _ => Ok(()),
             };
+            all.may_lack_abandoned |= read.is_err() && file.starts_with(Abandoned::KIND);
             all.problems.extend(read.err().map(|error| format!("{error:#}")));
         }
         Ok(all)

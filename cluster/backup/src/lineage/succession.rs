@@ -1,21 +1,22 @@
 //! The end of a history: a restore looks whether it still runs and records its successor, or an operator gives it up.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{bail, ensure};
 use futures_util::future::join_all;
 use jiff::{SignedDuration, Timestamp};
 use rowlock_cluster_admin as admin;
 use rowlock_cluster_admin::diagnosis::printable;
 use rowlock_cluster_admin::diagnosis::succession::Succession;
-use rowlock_cluster_base::reporter::Reporter;
 use rowlock_location::Location;
 use rowlock_proto::v1;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
-use super::{Abandoned, History, Restore, Stores, cluster_of, member, records};
+use super::member::Observed;
+use super::{Abandoned, History, Restore, Stores, cluster_of, member, records, superseded};
 use crate::catalog::{self, Catalog};
 use crate::log_archive::Archive;
 use crate::source::ShardEnd;
@@ -28,8 +29,6 @@ const RECENT: SignedDuration = SignedDuration::from_mins(5);
 const GROWTH_WAIT: Duration = Duration::from_millis(2_500);
 const POLL: Duration = Duration::from_millis(250);
 const CONNECT_WAIT_MAX: Duration = Duration::from_secs(1);
-/// The new cluster serves already, so its operator must not wait for a store that is down.
-const RECORD_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// Returns the facts in a location that forbid starting `cluster`. Fails if a record that can't be read may be one.
 ///
@@ -39,7 +38,7 @@ pub fn succession_of(catalog: &Catalog, cluster: &str) -> anyhow::Result<Success
     let own: Vec<&History> =
         histories.iter().filter(|it| cluster_of(&it.name) == cluster).collect();
 
-    let mut successors = own.iter().filter_map(|it| member::successor(catalog, &it.name));
+    let mut successors = own.iter().filter_map(|it| superseded::successor(catalog, &it.name));
     let successor = successors.find(|name| cluster_of(name) != cluster);
     let is_sealed = own.last().is_some_and(|it| it.identity.is_sealed);
     let abandoned_as = own.last().filter(|it| it.is_abandoned).map(|it| printable(&it.name));
@@ -51,13 +50,12 @@ pub fn succession_of(catalog: &Catalog, cluster: &str) -> anyhow::Result<Success
         bail!("{problem}");
     }
 
-    let abandoned = histories.iter().filter(|it| it.is_abandoned);
     Ok(Succession {
         successor: successor.map(|name| printable(&name)),
         is_sealed,
         is_unknown: own.is_empty(),
         abandoned_as,
-        abandoned: abandoned.map(|it| it.name.clone()).collect(),
+        abandoned: catalog.lineage.abandoned.clone(),
     })
 }
 
@@ -67,15 +65,14 @@ pub(crate) async fn successors_of_sealed(
     name: &str,
 ) -> anyhow::Result<Vec<History>> {
     let catalog = Box::pin(Catalog::of_backups(location)).await?;
-    let successors = member::successors(&catalog, name);
+    let Some(own) = catalog.lineage.get(name) else { return Ok(Vec::new()) };
 
-    let is_abandoned = catalog.lineage.get(name).is_some_and(|it| it.is_abandoned);
     ensure!(
-        !is_abandoned,
+        !own.is_abandoned,
         "this cluster is abandoned, so it stays sealed: another may sell in its place. To use it again, stop the \
          other for good, and run `rowctl backup abandon --undo {location} {name}`"
     );
-    Ok(successors)
+    Ok(superseded::successors(&catalog, own).into_iter().cloned().collect())
 }
 
 /// Returns true if the history `name` has a complete seal, and no cluster has taken its place.
@@ -85,12 +82,14 @@ pub async fn awaits_take_over(catalog: &Catalog, name: &str) -> bool {
 
     records.complete_seal().is_some()
         && records.successors.is_empty()
-        && member::successor(catalog, name).is_none()
+        && superseded::successor(catalog, name).is_none()
 }
 
 /// Opens `place`, or the location around it if it is one backup's folder.
 fn location_of(place: &Path) -> anyhow::Result<Location> {
-    let name = rowlock_location::name_of(place)?;
+    // A link such as `latest` may lead to that folder.
+    let name =
+        rowlock_location::name_of(&place.canonicalize().unwrap_or_else(|_| place.to_owned()))?;
     Location::open(parent_of_backup(&name).map_or(place, Path::new))
 }
 
@@ -122,14 +121,17 @@ pub(super) fn history_of<'a>(catalog: &'a Catalog, chosen: &Manifest) -> Option<
     }
 }
 
-/// Returns a warning if the cluster of the backup, or a relative of it, can still sell. Writes nothing.
+/// Describes the signs that the cluster of the backup, or a relative of it, still runs. Writes nothing.
+///
+/// `ignored` are addresses that the operator knows to have another use by now.
 pub async fn still_runs(
     place: &Path,
     chosen: &Manifest,
     new: Option<&v1::ClusterMap>,
-) -> Option<String> {
-    let catalog = Box::pin(catalog_around(place)).await.ok()?;
-    Box::pin(still_runs_in(&catalog, chosen, new)).await
+    ignored: &[String],
+) -> anyhow::Result<Option<String>> {
+    let catalog = Box::pin(catalog_around(place)).await?;
+    Ok(Box::pin(still_runs_in(&catalog, chosen, new, ignored)).await)
 }
 
 /// Like [`still_runs`], for a location that was read already.
@@ -137,20 +139,22 @@ pub async fn still_runs_in(
     catalog: &Catalog,
     chosen: &Manifest,
     new: Option<&v1::ClusterMap>,
+    ignored: &[String],
 ) -> Option<String> {
     let (lineage, own) = (&catalog.lineage, history_of(catalog, chosen)?);
-    let is_new =
-        |it: &History| new.is_some_and(|map| hex::encode(&map.cluster) == cluster_of(&it.name));
-    let related =
-        lineage.histories.iter().filter(|it| lineage.root(it) == lineage.root(own) && !is_new(it));
+    let related = lineage.histories.iter().filter(|it| lineage.root(it) == lineage.root(own));
     let look = async |history: &History| {
         // The addresses of a cluster that ended long ago may have any other use by now.
-        let is_asked = history.name == own.name || catalog.state(history) >= super::State::Branch;
-        if history.identity.is_sealed || !is_asked {
+        let is_branch = catalog.state(history) >= super::State::Branch && !history.is_copy();
+        if history.identity.is_sealed || !(history.name == own.name || is_branch) {
             return None;
         }
-        let evidence = match answers(history, new).await {
+
+        // If the restore is repeated, the new cluster's own archive may grow.
+        let is_new = new.is_some_and(|map| hex::encode(&map.cluster) == cluster_of(&history.name));
+        let evidence = match answers(history, new, ignored).await {
             Some(evidence) => evidence,
+            None if is_new => return None,
             None => grows(catalog, history).await?,
         };
         Some(format!("cluster {} is still running: {evidence}", history.name))
@@ -158,28 +162,39 @@ pub async fn still_runs_in(
     let found: Vec<_> = join_all(related.map(look)).await.into_iter().flatten().collect();
     (!found.is_empty()).then(|| {
         format!(
-            "{}. Both clusters would sell the same seats, and the new one lacks the later sales. Stop the old one \
-             first, or use --take-over",
+            "{}. Both clusters would sell the same seats, and the new one lacks the later sales. Stop all nodes of the \
+             old one first, or use --take-over. To try a restore, use `rowctl cluster init --restore --rehearsal` or \
+             `rowctl playground --restore`",
             found.join("; ")
         )
     })
 }
 
 /// Asks the history's nodes. An idle cluster shows no other sign of life, and neither does one without an archiver.
-async fn answers(history: &History, new: Option<&v1::ClusterMap>) -> Option<String> {
+///
+/// A node counts even without a leader, since the cluster sells again as soon as a majority is back.
+async fn answers(
+    history: &History,
+    new: Option<&v1::ClusterMap>,
+    ignored: &[String],
+) -> Option<String> {
     let ask = async |addr: &String| {
-        timeout(CONNECT_WAIT_MAX, TcpStream::connect(addr)).await.ok()?.ok()?;
+        let connection = timeout(CONNECT_WAIT_MAX, TcpStream::connect(addr)).await.ok()?.ok()?;
+        // A node waits for its caller, while a proxy in front of a stopped one hangs up.
+        let first_bytes = timeout(CONNECT_WAIT_MAX, connection.peek(&mut [0])).await;
+        let has_hung_up = matches!(first_bytes, Ok(Ok(0) | Err(_)));
+        drop(connection);
+
         // The old nodes refuse the certificate of a new CA.
         let Ok(status) = admin::status(addr).await else {
-            return Some(format!("its node's address {addr} accepts connections"));
+            let evidence = format!("its node's address {addr} accepts connections");
+            return (!has_hung_up && !ignored.contains(addr)).then_some(evidence);
         };
         let store = admin::look(addr).await.ok().and_then(|it| it.store);
         let stores = Stores::of(store.map(|it| (status.node, it.incarnation)));
         let is_own = hex::encode(&status.cluster) == cluster_of(&history.name)
             && history.identity.stores.matches(&stores) != Some(false);
-        let leads = status.replicas.iter().any(|it| it.role == "leader");
-        (is_own && leads && !member::is_sealed(&status))
-            .then(|| format!("its node at {addr} leads a shard"))
+        (is_own && !member::is_sealed([&status])).then(|| format!("its node at {addr} answers"))
     };
     let is_reused =
         |addr: &String| new.is_some_and(|map| map.nodes.iter().any(|it| it.addr == *addr));
@@ -203,38 +218,65 @@ pub async fn grows(catalog: &Catalog, history: &History) -> Option<String> {
     None
 }
 
-/// Records that the cluster of `map` was restored from `chosen`. Without write access, it only warns.
+/// Records that the cluster of `map` takes the place of the one in `chosen`, which seals itself when it reads that. The
+/// new cluster needs no leaders yet. With `is_repeated`, a record that exists stays as it is.
+///
+/// Returns false for a single backup, which is no location that a cluster reads.
 pub async fn record_restore(
     place: &Path,
     chosen: &Manifest,
     ends: &[ShardEnd],
     map: &v1::ClusterMap,
-    reporter: Reporter,
-) {
-    let recorded = async {
-        let (catalog, new) =
-            member::identify(&location_of(place)?, map, member::Purpose::Backup).await?;
-        // A single backup stays as it is.
-        let is_single =
-            catalog.archives.is_empty() && catalog.backups.iter().all(|it| it.name == ".");
-        let Some(old) =
-            history_of(&catalog, chosen).filter(|_| !is_single && new.restore.is_none())
-        else {
-            return Ok(());
-        };
-        let (id, predecessor, at) = (new.identity.id, old.name.clone(), Timestamp::now());
-        let is_fork = ends.iter().any(|end| end.left_behind > 0)
-            || (!old.identity.is_sealed && answers(old, Some(map)).await.is_some());
-        records::put(&catalog.location, &new.name, &Restore { id, predecessor, at, is_fork }).await
-    };
-    if let Err(error) =
-        timeout(RECORD_WAIT_MAX, Box::pin(recorded)).await.context("timed out").flatten()
-    {
-        reporter.note(&format!(
-            "warning: could not record the restore in the location ({error:#}). The restore is complete, and the new \
-             cluster's first backup will name its predecessor"
-        ));
+    is_repeated: bool,
+) -> anyhow::Result<bool> {
+    let catalog = Box::pin(Catalog::without_segments(&location_of(place)?)).await?;
+    if catalog.archives.is_empty() && catalog.backups.iter().all(|it| it.name == ".") {
+        return Ok(false);
     }
+
+    let lineage = &catalog.lineage;
+    let new = Box::pin(Observed::of(map)).await.history(&catalog);
+    let has_record = lineage.get(&new.name).is_some_and(|it| it.restore.is_some());
+    if new.restore.is_some() || (is_repeated && has_record) {
+        return Ok(true);
+    }
+
+    // Of two restores, the later one seals the other. So this computer's clock must not make the new one the earlier.
+    let latest = lineage.histories.iter().filter_map(|it| Some(it.restore.as_ref()?.at)).max();
+    let at = Timestamp::now().max(latest.unwrap_or_default() + SignedDuration::from_millis(1));
+
+    let predecessor = history_of(&catalog, chosen).map_or(chosen.history(), |it| it.name.as_str());
+    let record = Restore {
+        id: new.identity.id,
+        predecessor: predecessor.to_owned(),
+        at,
+        is_fork: ends.iter().any(|end| end.left_behind > 0),
+        nodes: new.identity.nodes,
+    };
+    records::put(&catalog.location, &new.name, &record).await?;
+    Ok(true)
+}
+
+/// Lifts the seals that abandoned histories have caused, in the cluster at `endpoints` and in the relatives of the history
+/// `name`. Returns the addresses of the nodes that had one.
+pub async fn lift_seals(
+    place: &Path,
+    name: &str,
+    endpoints: &[String],
+) -> anyhow::Result<Vec<String>> {
+    let catalog = Box::pin(Catalog::of_backups(&Location::open(place)?)).await?;
+    let lineage = &catalog.lineage;
+    if let Some(problem) = lineage.problems.first() {
+        bail!("{problem}");
+    }
+
+    let root = lineage.get(name).map(|it| lineage.root(it));
+    let relatives = lineage.histories.iter().filter(|it| Some(lineage.root(it)) == root);
+    let mut nodes: BTreeSet<String> = relatives.flat_map(|it| it.identity.nodes.clone()).collect();
+    if let Ok(Ok(map)) = timeout(member::ANSWER_WAIT_MAX, admin::map(endpoints)).await {
+        nodes.extend(map.nodes.into_iter().map(|node| node.addr));
+    }
+    Ok(Box::pin(superseded::lift_all(&catalog, &nodes)).await)
 }
 
 /// Gives a history up, or takes that back. Returns its name.
@@ -265,10 +307,18 @@ pub async fn abandon(
             history.is_abandoned && it.name != *name && catalog.lineage.root(it) == root
         };
         let signs = join_all(all.iter().filter(is_rival).map(may_sell)).await;
-        if let Some(sign) = signs.into_iter().flatten().next() {
-            confirm(&format!(
-                "{sign}. Stop it before you start {name}, or both sell the same seats"
-            ))?;
+        let running = signs.into_iter().flatten().next().map(|sign| {
+            format!("{sign}. Stop it before you start {name}, or both sell the same seats")
+        });
+        let is_successor =
+            history.is_abandoned && history.predecessor.is_some() && !history.is_copy();
+        let sealing = is_successor.then(|| {
+            format!("the cluster that {name} has replaced will seal itself, and sell nothing")
+        });
+
+        let warnings: Vec<String> = sealing.into_iter().chain(running).collect();
+        if !warnings.is_empty() {
+            confirm(&warnings.join(". Besides, "))?;
         }
 
         records::delete::<Abandoned>(&location, name).await?;
@@ -290,7 +340,7 @@ pub async fn abandon(
 
     let running = Box::pin(may_sell(history)).await.map(|sign| {
         format!(
-            ". Besides, {sign}. Abandoning does not stop it, but lets its predecessor be started, and both would sell \
+            ". Besides, {sign}. Abandoning does not stop it, but lets its predecessor sell again, and both would sell \
              the same seats: stop it first"
         )
     });
@@ -307,7 +357,7 @@ async fn may_sell(history: &History) -> Option<String> {
     if history.identity.is_sealed {
         return None;
     }
-    let evidence = Box::pin(answers(history, None)).await?;
+    let evidence = Box::pin(answers(history, None, &[])).await?;
     Some(format!("cluster {} seems to be running: {evidence}", history.name))
 }
 

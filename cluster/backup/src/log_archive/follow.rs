@@ -35,7 +35,7 @@ use super::pending::{self, Pending};
 use super::{Archive, Covered, Gap, Segment, continuity, merge};
 use crate::catalog::Catalog;
 use crate::keys::Recipients;
-use crate::lineage::{self, Member, Purpose};
+use crate::lineage::{Member, Purpose};
 use crate::time;
 
 /// Time after which a node that does not answer is given up.
@@ -550,7 +550,6 @@ pub struct Forgotten {
 /// Tells all nodes to keep no entries for the archive at `location` any more. Fails unless all of them answer.
 pub async fn forget(endpoints: &[String], location: &str) -> anyhow::Result<Forgotten> {
     let map = admin::map(endpoints).await?;
-    lineage::report(&map, location, None).await;
     let asked = map.nodes.iter().map(|node| async move {
         let request = v1::ForgetArchiveRequest { location: location.to_owned() };
         match admin::log_archive(&node.addr).await?.forget(request).await {

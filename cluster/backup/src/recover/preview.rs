@@ -38,7 +38,7 @@ pub struct Preview {
 pub async fn dry_run(
     place: &Path,
     args: &source::Args,
-    abandon_take_over: bool,
+    recovery: &super::Args,
     context: &Context,
 ) -> anyhow::Result<Preview> {
     let reporter = context.reporter;
@@ -98,7 +98,7 @@ pub async fn dry_run(
     let mut map = None;
     let check_target = async {
         let map = map.insert(rowlock_cluster_admin::map(&context.endpoints()?).await?);
-        if !abandon_take_over {
+        if !recovery.abandon_take_over {
             take_over::check_none_started(place, manifest.history(), map).await?;
         }
         restore::check_new(map, manifest).await?;
@@ -110,11 +110,8 @@ pub async fn dry_run(
         .await
         .and_then(Result::err);
     let new = map.as_ref().filter(|_| unfit.is_none());
-    if context.rehearsal_dir().is_none()
-        && let Some(warning) = Box::pin(lineage::still_runs(place, manifest, new)).await
-    {
-        warnings.push(take_over::with_reminder(context, warning));
-    }
+    let running =
+        Box::pin(super::check_stopped(place, manifest, new, recovery, context)).await.err();
     let saved = api_files::restore(place, manifest, args, &Targets::default(), reporter).await;
     // The restore itself will copy the pictures to this bucket.
     let pictures_to = Defaults::read(context).ok().and_then(|it| it.pictures_bucket());
@@ -131,7 +128,11 @@ pub async fn dry_run(
         ends,
         target_checked,
         warnings,
-        problems: refusal.iter().chain(&unfit).map(|error| format!("{error:#}")).collect(),
+        problems: [refusal, unfit, running]
+            .iter()
+            .flatten()
+            .map(|error| format!("{error:#}"))
+            .collect(),
     })
 }
 

@@ -6,8 +6,9 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use rowlock_cluster_backup::catalog::{Catalog, name_at};
 use rowlock_cluster_backup::keys::Recipients;
-use rowlock_cluster_backup::lineage::member::{self, Observed};
+use rowlock_cluster_backup::lineage::member::Observed;
 use rowlock_cluster_backup::lineage::records::{self, Restore};
+use rowlock_cluster_backup::lineage::superseded::{self, Reading};
 use rowlock_cluster_backup::lineage::{
     History, Identity, Origin, State, Stores, discard, succession,
 };
@@ -158,17 +159,27 @@ impl World {
     async fn restore(&mut self, old: &Cluster, id: &str, may_write: bool) -> Cluster {
         let origin = Some(Origin {
             cluster: old.id.clone(),
+            is_copy: false,
             moment: old.clock.max(self.history(old).await.began()),
         });
         let (index, revision) = (old.index, old.revision + REVISIONS_SKIPPED);
         let new = Cluster { index, revision, clock: old.clock, origin, ..self.bootstrap(id) };
         if may_write && !self.is_release {
             let (own, predecessor) = (self.history(&new).await, self.history(old).await.name);
-            let record =
-                Restore { id: own.identity.id, predecessor, at: self.tick(), is_fork: false };
+            let record = Restore {
+                id: own.identity.id,
+                predecessor,
+                at: self.tick(),
+                is_fork: false,
+                nodes: Vec::new(),
+            };
             records::put(&self.location, &own.name, &record).await.unwrap();
         }
         new
+    }
+
+    async fn reading(&self, cluster: &Cluster) -> Reading {
+        Reading::of(&self.catalog().await, &self.history(cluster).await)
     }
 
     async fn take_over(&mut self, old: &mut Cluster, id: &str) -> Cluster {
@@ -339,8 +350,72 @@ async fn second_restore_of_a_backup_supersedes_the_first() {
     world.restore(&lost, "cc", true).await;
     let catalog = world.catalog().await;
     let successors =
-        ["aa", "bb", "cc"].map(|name| member::successor(&catalog, name).unwrap_or_default());
+        ["aa", "bb", "cc"].map(|name| superseded::successor(&catalog, name).unwrap_or_default());
     assert_eq!(successors, ["cc", "cc", ""]);
+}
+
+fn sealed_for(successor: &str) -> Reading {
+    Reading { successor: Some(successor.to_owned()), ..Reading::default() }
+}
+
+#[tokio::test]
+async fn p1_seal_is_lifted_only_once_every_successor_is_abandoned() {
+    let mut world = World::new(false);
+    let old = world.selling("aa").await;
+    assert_eq!(world.reading(&old).await, Reading::default());
+
+    world.restore(&old, "bb", true).await;
+    let last = world.restore(&old, "cc", true).await;
+    assert_eq!(world.reading(&last).await, Reading::default());
+
+    discard(&world.location, "cc").await.unwrap();
+    assert_eq!(world.reading(&old).await, sealed_for("bb"));
+
+    discard(&world.location, "bb").await.unwrap();
+    let abandoned = ["bb", "cc"].map(str::to_owned).into();
+    assert_eq!(world.reading(&old).await, Reading { successor: None, abandoned });
+}
+
+#[tokio::test]
+async fn damaged_record_that_could_change_the_result_neither_seals_nor_lifts() {
+    let mut world = World::new(false);
+    let old = world.selling("aa").await;
+    world.restore(&old, "bb", true).await;
+    let folder = world.location.folder(".lineage").unwrap();
+
+    folder.put("restore-cc", b"{".to_vec()).await.unwrap();
+    assert_eq!(world.reading(&old).await, sealed_for("bb"));
+
+    discard(&world.location, "bb").await.unwrap();
+    assert_eq!(world.reading(&old).await, Reading::default());
+
+    folder.put("abandoned-bb", b"{".to_vec()).await.unwrap();
+    assert_eq!(world.reading(&old).await, Reading::default());
+}
+
+#[tokio::test]
+async fn p1_cluster_whose_disks_were_rolled_back_keeps_its_successor() {
+    let mut world = World::new(false);
+    let old = world.selling("aa").await;
+    world.restore(&old, "bb", true).await;
+
+    let rolled_back = Cluster { index: 5, revision: 4, ..old };
+    assert_ne!(world.history(&rolled_back).await.name, "aa");
+    assert_eq!(world.reading(&rolled_back).await, sealed_for("bb"));
+}
+
+#[tokio::test]
+async fn predecessor_whose_restore_has_a_later_time_does_not_seal() {
+    let mut world = World::new(false);
+    let first = world.selling("aa").await;
+    let mut second = world.restore(&first, "bb", true).await;
+    world.back_up(&mut second).await;
+    let third = world.restore(&second, "cc", true).await;
+
+    let (id, at) = (world.history(&second).await.identity.id, world.tick());
+    let late = Restore { id, predecessor: "aa".to_owned(), at, is_fork: false, nodes: Vec::new() };
+    records::put(&world.location, "bb", &late).await.unwrap();
+    assert_eq!(world.reading(&third).await, Reading::default());
 }
 
 #[tokio::test]
@@ -534,7 +609,13 @@ async fn stopped_cluster_has_a_successor_until_that_is_abandoned() {
     assert_eq!(successor_of(world.catalog().await, "a"), None);
 
     let at = world.tick();
-    let restore = Restore { id: "1".to_owned(), predecessor: "a".to_owned(), at, is_fork: false };
+    let restore = Restore {
+        id: "1".to_owned(),
+        predecessor: "a".to_owned(),
+        at,
+        is_fork: false,
+        nodes: Vec::new(),
+    };
     records::put(&world.location, "b", &restore).await.unwrap();
     assert_eq!(successor_of(world.catalog().await, "a").as_deref(), Some("b"));
     assert_eq!(successor_of(world.catalog().await, "b"), None);

@@ -21,7 +21,7 @@ pub(super) struct Args {
     /// Let an abandoned history count again.
     #[arg(long)]
     undo: bool,
-    /// Do not ask for confirmation. Only a terminal is asked; a script gets a warning.
+    /// Do not ask for confirmation. Required without a terminal.
     #[arg(long, short)]
     yes: bool,
 }
@@ -30,6 +30,8 @@ pub(super) struct Args {
 struct Changed {
     history: String,
     abandoned: bool,
+    /// Addresses of the nodes that had sealed themselves for it.
+    unsealed_nodes: Vec<String>,
 }
 
 pub(super) async fn run(
@@ -53,9 +55,33 @@ pub(super) async fn run(
         context.reporter.confirm(warning, question, args.yes)
     };
     let history = lineage::abandon(&location, &history, args.undo, confirm).await?;
-    output.show(&Changed { history, abandoned: !args.undo }, |it| match it.abandoned {
-        true => format!("{} is abandoned. Its backups expire like any others.", it.history),
-        false => format!("{} is no longer abandoned.", it.history),
-    })?;
+
+    let mut unsealed_nodes = Vec::new();
+    if !args.undo {
+        // The command needs no cluster.
+        let endpoints = context.endpoints().unwrap_or_default();
+        let lifted = Box::pin(lineage::lift_seals(&location, &history, &endpoints)).await;
+        unsealed_nodes = lifted.unwrap_or_else(|error| {
+            context.reporter.note(&format!("warning: no seal was lifted: {error:#}"));
+            Vec::new()
+        });
+    }
+
+    output.show(&Changed { history, abandoned: !args.undo, unsealed_nodes }, text)?;
     Ok(true)
+}
+
+fn text(Changed { history, abandoned, unsealed_nodes }: &Changed) -> String {
+    if !abandoned {
+        return format!("{history} is no longer abandoned.");
+    }
+
+    let lifted = match unsealed_nodes.is_empty() {
+        true => String::new(),
+        false => format!("The seal is lifted at {}. ", unsealed_nodes.join(", ")),
+    };
+    format!(
+        "{history} is abandoned. Its backups expire like any others.\n{lifted}If a node is still sealed for it, its \
+         backup service lifts that, and so does this command with that cluster's --context."
+    )
 }

@@ -1,4 +1,4 @@
-//! Several histories in one location: a sealed cluster, an empty one with the old id, and one that outlives its restore.
+//! Several histories in one location: a sealed cluster, an empty one with the old id, and one that is switched on again.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,36 +14,48 @@ use crate::support::shop::text;
 use crate::support::{Rowctl, start_node};
 
 /// A cluster of one node.
-struct Cluster {
+pub(super) struct Cluster {
     rowctl: Rowctl,
-    addr: String,
-    _node: Process,
+    pub(super) addr: String,
+    flags: String,
+    pub(super) data: PathBuf,
+    node: Option<Process>,
 }
 
 impl Cluster {
     /// Starts a node on an empty disk. The cluster's id consists of `digit`.
-    fn start(dir: &Path, digit: &str, flags: &str) -> Self {
+    pub(super) fn start(dir: &Path, digit: &str, flags: &str) -> Self {
         let (port, id) = (ports::reserve(1), digit.repeat(32));
         let addr = format!("127.0.0.1:{port}");
         let flags = format!(
             "--cluster {id} --node 1 --listen {addr} --peers 1={addr} --replicas 1 --shards 1 {flags}"
         );
-        let node = start_node(&flags, &dir.join(format!("node-{port}")));
-        Self { rowctl: Rowctl::at(dir, &addr), addr, _node: node }
+        let data = dir.join(format!("node-{port}"));
+        let node = Some(start_node(&flags, &data));
+        Self { rowctl: Rowctl::at(dir, &addr), addr, flags, data, node }
+    }
+
+    pub(super) fn stop(&mut self) {
+        self.node = None;
+    }
+
+    pub(super) fn restart(&mut self) {
+        self.stop();
+        self.node = Some(start_node(&self.flags, &self.data));
     }
 
     /// Lineage must not depend on the newest cluster version.
-    fn bootstrap(dir: &Path, digit: &str) -> Self {
+    pub(super) fn bootstrap(dir: &Path, digit: &str) -> Self {
         let cluster = Self::start(dir, digit, "--bootstrap --initial-cluster-version 2");
         cluster.retry("status");
         cluster
     }
 
-    async fn add_events(&self, count: usize) {
+    pub(super) async fn add_events(&self, count: usize) {
         make_events(&connect(self.addr.clone(), None).await, count, 10).await;
     }
 
-    fn back_up(&self) -> PathBuf {
+    pub(super) fn back_up(&self) -> PathBuf {
         self.dir.join(text(&self.json("backup create --add all"), "/dir"))
     }
 
@@ -51,7 +63,7 @@ impl Cluster {
         sum(&self.json(&format!("backup verify all {flags}")), "events")
     }
 
-    fn histories(&self, field: &str) -> Vec<Value> {
+    pub(super) fn histories(&self, field: &str) -> Vec<Value> {
         let listed = self.json("backup list all");
         listed["histories"].as_array().unwrap().iter().map(|it| it[field].clone()).collect()
     }
@@ -71,14 +83,14 @@ async fn sealed_cluster_with_the_newest_backup_does_not_displace_its_successor()
     let (old, new) = (Cluster::bootstrap(dir.path(), "a"), Cluster::start(dir.path(), "b", ""));
     old.add_events(1).await;
     old.back_up();
-    old.json("backup seal all --no-standby");
+    old.json("backup seal all --no-standby --yes");
     new.json("backup restore --take-over all");
     new.add_events(1).await;
     let selling = new.back_up();
     let daily = old.run("backup create all").exits(0);
 
     let events = new.restorable_events("");
-    new.json("backup prune all --keep-last 1");
+    new.json("backup prune all --keep-last 1 --yes");
     assert_eq!((events, selling.exists()), (2, true));
     daily.notes("is sealed");
     assert_eq!(new.histories("state"), ["current"]);
@@ -106,7 +118,7 @@ async fn empty_cluster_with_the_old_id_does_not_displace_the_lost_one() {
     mixed.exits(1).notes("node 1 was bootstrapped again");
     let daily = empty.run("backup create --add all").exits(0);
     empty.json("backup archive --once all");
-    empty.json("backup prune all --keep-last 1");
+    empty.json("backup prune all --keep-last 1 --yes");
     assert!(real.exists(), "the lost cluster's only backup was pruned");
     daily.notes("is empty");
     assert_eq!(empty.json("backup list all")["restorable"][0], window);
@@ -178,13 +190,11 @@ async fn unrelated_cluster_is_a_fault_and_no_command_restores_it_without_a_choic
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn restore_beside_a_running_cluster_warns_and_raises_its_alarm() {
+async fn folder_for_a_restore_beside_a_running_cluster_is_for_a_take_over() {
     let dir = tempfile::tempdir().unwrap();
-    let (old, new) = (Cluster::bootstrap(dir.path(), "a"), Cluster::start(dir.path(), "b", ""));
+    let old = Cluster::bootstrap(dir.path(), "a");
     old.add_events(1).await;
-    let selling = old.back_up();
-    let mut archiver = old.spawn("backup archive all");
-    archiver.ready(|it| it.stderr.contains("archiving to"));
+    old.back_up();
 
     let (host, location) = (Host::new(), dir.path().join("all"));
     let machines = "machines = [{ name = 'a', address = '127.0.0.1' }]";
@@ -194,19 +204,6 @@ async fn restore_beside_a_running_cluster_warns_and_raises_its_alarm() {
     ));
     host.run("rowctl cluster init --restore --dir new").exits(0).says("new/restore --take-over");
     assert!(host.path("new/restore.take-over").exists());
-
-    new.run("backup restore all").exits(0).notes("is still running");
-    let steps = old.await_diagnosis(Some("superseded"))["steps"].to_string();
-    assert!(steps.contains("/all bbbb"), "the successor is not named: {steps}");
-    drop(archiver);
-    new.back_up();
-    new.json("backup prune all --keep-last 1");
-    assert!(selling.exists());
-
-    old.json("backup abandon all bbbb");
-    old.json("backup archive --once all");
-    assert!(!old.run("doctor --output json").stdout.contains("superseded"));
-    assert_eq!(old.histories("state"), ["current", "abandoned"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -227,15 +224,18 @@ async fn second_bootstrap_does_not_displace_sales_that_only_the_archive_has() {
 #[tokio::test(flavor = "multi_thread")]
 async fn old_cluster_with_the_newest_backup_does_not_displace_its_successor() {
     let dir = tempfile::tempdir().unwrap();
-    let (old, new) = (Cluster::bootstrap(dir.path(), "a"), Cluster::start(dir.path(), "b", ""));
+    let (mut old, new) = (Cluster::bootstrap(dir.path(), "a"), Cluster::start(dir.path(), "b", ""));
     old.add_events(1).await;
     old.back_up();
+    old.stop();
     new.json("backup restore all");
     new.add_events(1).await;
     new.back_up();
+    old.restart();
+    old.add_events(1).await;
     old.back_up();
     new.run("backup verify all").exits(1).says("kept running after the restore of");
-    new.json("backup abandon all aaaa");
+    new.json("backup abandon all aaaa --yes");
     assert_eq!(new.restorable_events(""), 2);
 }
 
@@ -251,14 +251,14 @@ async fn entries_that_a_restore_left_behind_are_not_pruned() {
     let listed = new.json("backup list all");
     new.json(&format!("backup restore all --at {}", text(&listed, "/restorable/0/from")));
     new.back_up();
-    new.json("backup prune all --keep-last 1");
+    new.json("backup prune all --keep-last 1 --yes");
     assert_eq!(["", "--from-cluster aaaa"].map(|flags| new.restorable_events(flags)), [1, 2]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn restore_that_is_repeated_after_a_backup_completes_the_first() {
     let dir = tempfile::tempdir().unwrap();
-    let (old, new) = (Cluster::bootstrap(dir.path(), "a"), Cluster::start(dir.path(), "b", ""));
+    let (old, mut new) = (Cluster::bootstrap(dir.path(), "a"), Cluster::start(dir.path(), "b", ""));
     old.add_events(1).await;
     old.back_up();
     drop(old);
@@ -268,6 +268,7 @@ async fn restore_that_is_repeated_after_a_backup_completes_the_first() {
     new.back_up();
     new.run("backup restore all").exits(1).notes("has this backup already");
     assert!(record.exists());
+    new.stop();
 
     let wiped = Cluster::start(dir.path(), "b", "");
     wiped.run("backup restore all").exits(1).notes("the id of the old one");
@@ -296,7 +297,8 @@ async fn restore_that_is_repeated_after_a_backup_completes_the_first() {
     let other = Cluster::start(dir.path(), "c", "");
     other.run("backup restore all --from-cluster aaaa --dry-run").exits(0).says("lacks its sales");
 
-    new.json("backup prune all --keep-last 1");
+    new.restart();
+    new.json("backup prune all --keep-last 1 --yes");
     new.run("backup restore all").exits(1).notes("is restored already");
 }
 
@@ -312,7 +314,9 @@ async fn operator_may_restore_the_predecessor_again_with_a_warning() {
     drop(new);
 
     let wiped = Cluster::start(dir.path(), "b", "");
-    wiped.run("backup restore all --from-cluster aaaa").exits(0).notes("would drop those sales");
+    let restore = "backup restore all --from-cluster aaaa";
+    wiped.run(restore).exits(1).notes("add --yes");
+    wiped.run(&format!("{restore} --yes")).exits(0).notes("would drop those sales");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -325,9 +329,9 @@ async fn damaged_backup_is_reported_and_does_not_displace_the_intact_one() {
     let damaged = cluster.back_up();
     let file = damaged.join("shard-0000.snapshot");
     fs::write(&file, vec![0; fs::read(&file).unwrap().len()]).unwrap();
-    cluster.run("backup prune all --keep-last 1").exits(1).says("snapshot is damaged");
+    cluster.run("backup prune all --keep-last 1 --yes").exits(1).says("snapshot is damaged");
     fs::remove_file(file).unwrap();
-    for line in ["prune all --keep-last 1", "list all", "restore all --dry-run"] {
+    for line in ["prune all --keep-last 1 --yes", "list all", "restore all --dry-run"] {
         cluster.run(&format!("backup {line}")).exits(1).says("snapshot is missing");
     }
     fs::remove_dir_all(damaged).unwrap();
@@ -344,7 +348,7 @@ fn contents(dir: &Path) -> Vec<(PathBuf, std::time::SystemTime)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rehearsals_write_nothing_and_a_restore_needs_no_write_access() {
+async fn rehearsals_write_nothing() {
     let copy = Playground::named("copy");
     let (old, all) = (Cluster::bootstrap(&copy.dir, "a"), copy.dir.join("all"));
     old.add_events(1).await;
@@ -360,13 +364,4 @@ async fn rehearsals_write_nothing_and_a_restore_needs_no_write_access() {
     }
     copy.up("--restore all --nodes 1 --replicas 1").exits(0);
     assert_eq!(contents(&all), before);
-
-    // Permissions would not stop root, but a directory in the place of the record does.
-    let blocked = all.join(format!(".lineage/restore-{}", "b".repeat(32)));
-    fs::create_dir_all(&blocked).unwrap();
-    let restored = new.run("backup restore all").exits(0).notes("could not record the restore");
-    assert!(!restored.stderr.contains("still running"), "{restored}");
-    fs::remove_dir(blocked).unwrap();
-    new.back_up();
-    assert_eq!(new.histories("state"), ["replaced", "current"]);
 }

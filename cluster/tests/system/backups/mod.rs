@@ -11,4 +11,5 @@ mod restored;
 mod seasons;
 mod service;
 mod shard_ends;
+mod succession;
 mod unreliable_store;

@@ -3,7 +3,11 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use rowlock_cluster_backup::lineage::Identity;
+use rowlock_cluster_backup::{MANIFEST, Manifest, SUMS};
+
 const ARCHIVE: &str = "log-archive";
+const LINEAGE: &str = ".lineage";
 
 /// Returns the sorted names in a directory, which need not exist.
 fn names(dir: &Path) -> Vec<String> {
@@ -44,4 +48,39 @@ pub(super) fn copy(from: &Path, to: &Path) -> io::Result<()> {
         }
     }
     Ok(())
+}
+
+/// Takes the nodes' addresses out of a copy of a location or a backup. The cluster goes on with the run, and a restore
+/// would refuse if it could reach it.
+pub(super) fn remove_addresses(copy: &Path) -> anyhow::Result<()> {
+    let folders = backups(copy).into_iter().map(|name| copy.join(name)).chain([copy.to_owned()]);
+    for folder in folders.filter(|folder| folder.join(MANIFEST).exists()) {
+        let mut manifest = Manifest::read(&folder)?;
+        if let Some(identity) = &mut manifest.lineage {
+            identity.nodes.clear();
+        }
+
+        let (text, sums) = manifest.texts()?;
+        replace(&folder.join(MANIFEST), &text)?;
+        replace(&folder.join(SUMS), sums.as_bytes())?;
+    }
+
+    // A killed writer leaves files whose names have a `#`.
+    let records = copy.join(LINEAGE);
+    for name in names(&records).iter().filter(|it| it.starts_with("history-") && !it.contains('#'))
+    {
+        let file = records.join(name);
+        let mut identity: Identity = serde_json::from_slice(&fs::read(&file)?)?;
+        identity.nodes.clear();
+        replace(&file, &serde_json::to_vec(&identity)?)?;
+    }
+    Ok(())
+}
+
+/// The file is a hard link, so writing to it would change the original too.
+fn replace(file: &Path, contents: &[u8]) -> io::Result<()> {
+    match fs::remove_file(file) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        _ => fs::write(file, contents),
+    }
 }

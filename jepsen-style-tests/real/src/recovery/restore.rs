@@ -13,6 +13,7 @@ use rowlock_jepsen_base::history::faults::Kind;
 use rowlock_jepsen_checker::restore::Bounds;
 use serde_json::Value;
 
+use super::location;
 use super::markers::Markers;
 use super::tool::Rowctl;
 use crate::admin;
@@ -55,6 +56,8 @@ impl Restored {
         rowctl: &Rowctl,
         random: &mut StdRng,
     ) -> anyhow::Result<Self> {
+        location::remove_addresses(&source.dir).context("hide the old cluster")?;
+
         let nodes = if random.random_ratio(1, 3) { 1 } else { 3 };
         let mut layout = Layout {
             data: source.dir.with_extension("restored"),
@@ -70,7 +73,8 @@ impl Restored {
         let mut cluster = Cluster::start(layout, random.random()).await?;
         let (rowctl, dir) = (rowctl.at(&cluster), source.dir.display().to_string());
         let at = source.bounds[0].at_ms.map(|at_ms| format!("--at={}", time::from_ms(at_ms)));
-        let args: Vec<_> = ["backup", "restore", &dir].into_iter().chain(at.as_deref()).collect();
+        let args: Vec<_> =
+            ["backup", "restore", "--yes", &dir].into_iter().chain(at.as_deref()).collect();
         let (kills, node) = (rowctl.kills(), random.random_range(1..=2 * u64::from(nodes)));
         // Otherwise most kills would hit a tool that waits for the nodes.
         admin::settled(&cluster.direct_addresses(), 0, SETTLE_MAX).await?;

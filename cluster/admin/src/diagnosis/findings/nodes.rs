@@ -339,17 +339,17 @@ impl Checks<'_> {
             };
 
         let what = "another cluster was restored in place of this one";
-        let why = format!("{details} Both clusters can sell the same seats.");
+        let why = format!("{details} Only one of them may sell.");
         let mut services = self.api_services();
         services.extend(self.commands.nodes());
 
-        Finding::new("superseded", "operate/backups.md#lineage", what, &why)
+        Finding::new("superseded", "operate/backups.md#one-cluster-sells", what, &why)
             .steps(
                 "If that one replaces this cluster, stop these API servers and nodes",
                 services.iter().map(Service::disable),
             )
             .step(
-                "If it was a rehearsal, give it up. The archiver or the next backup then ends the alarm",
+                "To sell here again, stop that one for good, and give up all its sales. That lifts the seal",
                 &self.rowctl(&format!("backup abandon {location} {successor}")),
             )
     }

@@ -5,7 +5,7 @@ use crate::diagnosis::commands::Service;
 use crate::diagnosis::facts::quoted;
 use crate::diagnosis::succession::Succession;
 
-const MANUAL: &str = "operate/backups.md#lineage";
+const MANUAL: &str = "operate/backups.md#going-back";
 
 impl Checks<'_> {
     /// Runs after all other checks, since it changes their findings.
@@ -59,9 +59,9 @@ impl Checks<'_> {
     }
 
     fn explain_outdated_alarm(&mut self) {
-        let what = "the nodes still report a successor that was abandoned";
-        let why = "They keep the alarm until the backup service ends it.";
-        let action = "Get the backup service running. If this cluster has none, end the alarm";
+        let what = "the nodes are still sealed for a successor that was abandoned";
+        let why = "They sell nothing until the backup service has read that in the location.";
+        let action = "Get the backup service running. If this cluster has none, lift the seal";
         let archive = self.rowctl("backup archive --once");
 
         for finding in self.findings.iter_mut().filter(|it| it.kind == "superseded") {

@@ -35,6 +35,49 @@ async fn seal_only_advances_outlives_a_restart_and_is_undone_by_its_own_id() {
     Seal::default().load(dir.path()).await.unwrap_err();
 }
 
+fn report(location: &str, successor: &str) -> v1::SuccessorReport {
+    v1::SuccessorReport { location: location.to_owned(), successor: successor.to_owned() }
+}
+
+#[tokio::test]
+async fn p1_successor_seals_across_restarts_until_its_own_location_lifts_that() {
+    let dir = tempfile::tempdir().unwrap();
+    for (location, successor, sealed_for) in [
+        ("a", "", None),
+        ("a", "first", Some("first")),
+        ("b", "", Some("first")),
+        ("b", "other", Some("first")),
+        ("a", "second", Some("second")),
+        ("a", "", None),
+    ] {
+        let node = Seal::default();
+        node.load(dir.path()).await.unwrap();
+        node.report_successor(dir.path(), report(location, successor)).await.unwrap();
+
+        let restarted = Seal::default();
+        restarted.load(dir.path()).await.unwrap();
+        for node in [node, restarted] {
+            assert_eq!(node.successor(), sealed_for.map(|name| report("a", name)));
+            assert_eq!(node.refuses(&Kind::ExpireDue { max: 1 }), sealed_for.is_some());
+            assert_eq!(node.is_sealed_here(), sealed_for.is_some());
+            assert_eq!(node.alarm().map(|it| it.kind).as_deref(), sealed_for.map(|_| "superseded"));
+        }
+    }
+}
+
+#[tokio::test]
+async fn reports_neither_replace_nor_lift_an_operators_seal() {
+    for stage in [Stage::Draining, Stage::Sealed] {
+        let (dir, node) = (tempfile::tempdir().unwrap(), Seal::default());
+        node.change(dir.path(), seal(1, stage)).await.unwrap();
+
+        for successor in ["new", ""] {
+            node.report_successor(dir.path(), report("", successor)).await.unwrap();
+            assert_eq!(Some(node.change(dir.path(), None).await.unwrap()), seal(1, stage));
+        }
+    }
+}
+
 #[tokio::test]
 async fn draining_registers_only_guests_and_sealing_ends_reads() {
     let (dir, node) = (tempfile::tempdir().unwrap(), Seal::default());

@@ -3,7 +3,6 @@
 mod compaction;
 mod integrity;
 mod leader_rebalance;
-mod superseded;
 
 use std::sync::Arc;
 use std::time::Duration;
