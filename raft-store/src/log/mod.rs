@@ -266,7 +266,11 @@ impl GroupLog {
         memory.sizes.drop_until(upto.index + 1);
         memory.purged = Some(upto);
         memory.history.advance_to(Some(upto));
-        memory.last = memory.last.max(Some(upto));
+
+        // Log ids are ordered by term first. A snapshot can cover uncommitted entries of a later term than its own, so only
+        // the index tells whether any entry is left.
+        let last_left = memory.last.filter(|last| last.index > upto.index);
+        memory.last = last_left.or(Some(upto));
     }
 
     /// Returns the entries from `from` up to, not including, `to`, as far as they exist: at most `bytes_max` bytes,

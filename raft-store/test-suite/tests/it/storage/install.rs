@@ -307,3 +307,23 @@ fn a_saved_state_begins_another_group() {
         assert!(matches!(missed, feed::Error::Compacted(from) if from.oldest == revision));
     });
 }
+
+#[test]
+fn snapshot_replaces_a_shorter_log_that_ends_in_a_later_term() {
+    run(async {
+        let (meta, chunks) = chunks().await;
+        let mut replica = Replica::open(Arc::new(MemEngine::new())).unwrap();
+        live_to(&mut replica, OLD).await.unwrap();
+
+        // A leader that was elected and cut off has left an entry that was never committed.
+        let lost_term = term(STORY) + 1;
+        let uncommitted = Entry { log_id: log_id(lost_term, OLD), payload: EntryPayload::Blank };
+        replica.append(vec![uncommitted]).await.unwrap();
+
+        install(&mut replica, &chunks).await.unwrap();
+        assert_eq!(replica.log.last(), meta.last_log_id);
+
+        let next = Entry { log_id: log_id(lost_term + 1, STORY), payload: EntryPayload::Blank };
+        replica.append(vec![next]).await.unwrap();
+    });
+}
