@@ -105,8 +105,11 @@ async fn ask_all(
     for node in nodes {
         let recorded = match admin::backup(&node.addr).await?.claim_restore(request.clone()).await {
             Ok(reply) => reply.into_inner().backup,
-            // Earlier versions record nothing.
-            Err(status) if status.code() == Code::Unimplemented => None,
+            // Without the record, two restores of different backups could each fill some shards.
+            Err(status) if status.code() == Code::Unimplemented => anyhow::bail!(
+                "node {} runs a release that can't record which backup it gets: upgrade the new nodes",
+                node.node
+            ),
             Err(status) => {
                 return Err(admin::status_error(status)).context(format!("node {}", node.node));
             }

@@ -69,3 +69,41 @@ async fn p10_nodes_come_and_go_and_are_lost_while_tickets_are_sold() {
     assert!(unknown * 100 <= held.len(), "{unknown} of {}", held.len());
     assert_eq!(cluster.json("verify")["ok"], true);
 }
+
+/// Returns a cluster of five replicas whose members were never changed, and that has lost nodes 4 and 5.
+fn five_without_two() -> Playground {
+    let cluster = Playground::start("--apis 0 --shards 1 --nodes 5 --replicas 5");
+    cluster.retry("verify");
+    cluster.kill(4);
+    cluster.kill(5);
+    cluster
+}
+
+#[test]
+fn p10_majority_replaces_two_lost_nodes_as_its_first_change() {
+    let cluster = five_without_two();
+
+    let mut new_nodes = Vec::new();
+    for lost in [4, 5] {
+        cluster.retry(&format!("node replace {lost}"));
+        let expected = cluster.json(&format!("node replace {lost} {}", cluster.addr(lost)));
+        new_nodes.push(start_added(&expected, &cluster.dir.join(format!("for-{lost}"))));
+    }
+
+    cluster.retry("shard list --wait");
+    assert_eq!(ids(&cluster), [1, 2, 3, 6, 7]);
+    cluster.retry("verify");
+}
+
+#[test]
+fn p10_majority_adds_drains_and_removes_nodes_while_two_are_lost() {
+    let cluster = five_without_two();
+    let add = format!("node add 127.0.0.1:{}", free_ports());
+
+    cluster.retry(&add);
+    let _sixth = start_added(&cluster.json(&add), &cluster.dir.join("six"));
+    cluster.retry("node drain 4");
+    cluster.retry("node remove 4");
+
+    assert_eq!(ids(&cluster), [1, 2, 3, 5, 6]);
+}

@@ -12,12 +12,10 @@ use bytes::Bytes;
 use openraft::ReadPolicy;
 use rowlock_proto::failure::FailureCode;
 use rowlock_proto::v1::change_request::Change;
-use rowlock_proto::v1::members_client::MembersClient;
 use rowlock_proto::v1::{self, ClusterRecord, LookRequest};
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, ShardId};
 use tokio::time::timeout;
-use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
 use super::service::serve;
@@ -33,9 +31,8 @@ use crate::membership::record_keeper::{CHANGE_WAIT_MAX, off_thread, propose};
 use crate::net::access::is_removal_of;
 use crate::net::{LocalNode, Peers};
 
-/// Timeouts of requests to other nodes.
+/// Timeout of a change that is passed on to another node.
 const PASS_ON_WAIT_MAX: Duration = Duration::from_secs(10);
-const LOOK_WAIT_MAX: Duration = Duration::from_secs(1);
 /// Attempts at a change: others may change the record at the same time.
 const TRIES: u32 = 10;
 
@@ -193,7 +190,7 @@ impl Service {
     /// Makes a change on this node, which leads the record's shard.
     async fn replace(&self, group: &Group, change: &Change) -> Result<v1::ChangeReply, Status> {
         for _ in 0..TRIES {
-            let current = self.latest(group, change).await?;
+            let current = self.latest(group).await?;
             let mut next = current.clone();
 
             // Epoch 0 means that no record is stored yet.
@@ -209,7 +206,7 @@ impl Service {
                 }
             }
 
-            let node = self.decide(change, group.state().version(), &mut next).await?;
+            let node = self.decide(change, &mut next).await?;
             if next == current {
                 return Ok(v1::ChangeReply { record: Some(current), node });
             }
@@ -226,7 +223,7 @@ impl Service {
     }
 
     /// Returns the current record, after a majority has confirmed this leader.
-    async fn latest(&self, group: &Group, change: &Change) -> Result<ClusterRecord, Status> {
+    async fn latest(&self, group: &Group) -> Result<ClusterRecord, Status> {
         let confirmed = group.raft().ensure_linearizable(ReadPolicy::ReadIndex);
         let confirmed = timeout(CHANGE_WAIT_MAX, confirmed).await;
         if !matches!(confirmed, Ok(Ok(_))) {
@@ -237,82 +234,12 @@ impl Service {
 
         let kept = group.state().read(record_of);
         let kept = kept.map_err(|halted| Status::unavailable(halted.to_string()))?;
-        match kept {
-            Some(record) => Ok(record),
-            None => {
-                // A rebalance avoids nodes that are down, and under version 2 none of them runs an earlier program.
-                let is_rebalance = matches!(change, Change::Place(_));
-                if !is_rebalance || group.state().version() < ClusterVersion::V2 {
-                    self.check_first(change).await?;
-                }
-
-                let record = self.map.borrow().record.clone();
-                Ok(record)
-            }
-        }
-    }
-
-    /// Checks that all nodes are up and know these calls, before the cluster gets its first record. Earlier versions
-    /// halt at a command that they don't know, and take the list of nodes from their flags.
-    async fn check_first(&self, change: &Change) -> Result<(), Status> {
-        let lost = match change {
-            Change::Replace(v1::ReplaceNode { node, .. })
-            | Change::Repair(v1::RepairNode { node, .. })
-            | Change::RepairAutomatically(v1::RepairNode { node, .. }) => *node,
-            _ => 0,
-        };
-
-        for (node, members) in self.peers.all_members() {
-            if node.0 == lost {
-                continue;
-            }
-
-            let mut checked = self.check_knows(node, members).await;
-            // A node that has already moved answers only at the address that the change gives it.
-            if let Change::SetAddress(set) = change
-                && set.node == node.0
-                && checked.is_err()
-                && let Some(there) = self.peers.members_at(&set.addr)
-            {
-                checked = self.check_knows(node, there).await;
-            }
-
-            let Err(why) = checked else { continue };
-            return Err(Status::failed_precondition(format!(
-                "the first change of a cluster needs all its nodes, but node {node} {why} first"
-            )));
-        }
-        Ok(())
-    }
-
-    /// Checks that a node is up and knows these calls, or returns what is wrong.
-    async fn check_knows(
-        &self,
-        node: NodeId,
-        mut there: MembersClient<Channel>,
-    ) -> Result<(), &'static str> {
-        // The address may be another node's by now.
-        let is_expected_node = |reply: &v1::LookReply| {
-            reply.node == node.0 && reply.cluster[..] == self.here.layout.cluster.0
-        };
-
-        match timeout(LOOK_WAIT_MAX, there.look(LookRequest { epoch: None })).await {
-            Ok(Ok(reply)) if is_expected_node(reply.get_ref()) => Ok(()),
-            Ok(Err(status)) if status.code() == Code::Unimplemented => {
-                Err("runs an earlier version: update it")
-            }
-            Ok(_) | Err(_) => Err("does not answer: start it"),
-        }
+        Ok(kept.unwrap_or_else(|| self.map.borrow().record.clone()))
     }
 
     /// Applies a change to the record, or returns why it can't. Returns the id of the node that was added or took
     /// another's place, and 0 for other changes.
-    async fn decide(
-        &self,
-        change: &Change,
-        version: ClusterVersion,
-        next: &mut ClusterRecord,
-    ) -> Result<u64, Status> {
+    async fn decide(&self, change: &Change, next: &mut ClusterRecord) -> Result<u64, Status> {
         let decided = match change {
             Change::Add(v1::AddNode { addr }) => {
                 let addr = addr.clone();
@@ -368,7 +295,6 @@ impl Service {
                         .map_err(Status::failed_precondition)?;
                     repair::check_automatic(&map, NodeId(*node))
                         .map_err(Status::failed_precondition)?;
-                    repair::check_version(&map, version).map_err(Status::failed_precondition)?;
                 }
 
                 record::discard(next, *node, stores).map(|()| 0)

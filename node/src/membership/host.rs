@@ -292,7 +292,7 @@ impl Bootstrap {
         let Some(members) = connected else { return };
 
         // Nobody refuses an empty node whose replicas have moved away, and two such would be a majority of founders.
-        if self.was_reconfigured(version).await {
+        if self.was_reconfigured().await {
             tracing::info!(%shard, "skipping bootstrap: the cluster was reconfigured, so the shard already exists");
             return;
         }
@@ -305,15 +305,13 @@ impl Bootstrap {
         }
     }
 
-    /// Returns true if another node has a cluster record. Under version 1 only the founders have to be up, so silence
-    /// counts as no record.
-    async fn was_reconfigured(&self, version: ClusterVersion) -> bool {
+    /// Returns true if another node has a cluster record. Waits while a node is silent, since that one may have it.
+    async fn was_reconfigured(&self) -> bool {
         const RETRY_PAUSE: std::time::Duration = std::time::Duration::from_millis(200);
         let Some(peers) = &self.peers else { return false };
         loop {
             match peers.know_a_record().await {
                 Some(is_known) => return is_known,
-                None if version == ClusterVersion::V1 => return false,
                 None => tokio::time::sleep(RETRY_PAUSE).await,
             }
         }

@@ -148,11 +148,6 @@ impl Peers {
         self.channel(node).map(MembersClient::new)
     }
 
-    /// Returns a client for any address, such as a node's new one. Returns `None` if the address is invalid.
-    pub(crate) fn members_at(&self, addr: &str) -> Option<MembersClient<Channel>> {
-        channel(addr, self.tls.as_ref()).ok().map(MembersClient::new)
-    }
-
     /// Returns true if another node says that the cluster was reconfigured, and `None` if none does but some are silent.
     pub(crate) async fn know_a_record(&self) -> Option<bool> {
         let asked = self.all_members().into_iter().map(|(_, mut node)| async move {

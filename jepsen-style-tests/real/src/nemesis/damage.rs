@@ -146,11 +146,8 @@ pub fn hurt(dir: &Path, node: u64, kind: Kind, pick: u64) -> Result<Damage, Erro
 }
 
 pub(super) async fn damage(cluster: &mut Cluster, site: &Site, aim: &Aim, kind: Kind) -> Targets {
-    let mut nodes = aim.minority();
-    // A cluster's first change of members needs all other nodes.
-    if repair::await_peers(cluster).await?.record.epoch == 0 {
-        nodes.truncate(1);
-    }
+    let nodes = aim.minority();
+    repair::await_peers(cluster).await?;
     for &node in &nodes {
         ready(cluster, node, kind).await?;
     }

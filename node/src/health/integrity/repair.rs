@@ -27,7 +27,6 @@ use std::time::Duration;
 use anyhow::Context as _;
 use futures_util::future::join_all;
 use rowlock_proto::v1::members_client::MembersClient;
-use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, v1};
 use rowlock_raft_store::fault::Fault;
 use rowlock_raft_store::store;
@@ -123,14 +122,9 @@ pub(crate) fn check_fork(map: &Map, node: NodeId) -> Result<(), String> {
 /// Refuses a repair that `node` orders by itself, unless nothing else is amiss among the nodes that answer.
 pub fn check_automatic(map: &Map, node: NodeId) -> Result<(), String> {
     for (peer, _) in map.others(node) {
-        let health = map.stores.get(&peer).map(|health| health.clone().unwrap_or_default());
-        if let Some(health) = &health {
-            if health.release != crate::base::BUILD.version {
-                return Err(format!("node {peer} runs another release"));
-            }
-            if fork_of(health).is_some() {
-                return Err(format!("the history of node {peer} has forked"));
-            }
+        let health = map.stores.get(&peer).and_then(Option::as_ref);
+        if health.and_then(fork_of).is_some() {
+            return Err(format!("the history of node {peer} has forked"));
         }
 
         let discarded = map.discarded_stores(peer);
@@ -159,21 +153,6 @@ pub fn check_sender(map: &Map, node: NodeId, stores: &[u64]) -> Result<(), Strin
              node's data directory"
         )),
         None => Err(format!("node {node} does not answer at its recorded address")),
-    }
-}
-
-/// Refuses an automatic repair that could meet an earlier release under the cluster version in force.
-pub(crate) fn check_version(map: &Map, in_force: ClusterVersion) -> Result<(), String> {
-    // A cluster record would keep the first release from starting again.
-    if in_force < ClusterVersion::V2 {
-        return Err("the upgrade is not finalised".to_owned());
-    }
-
-    match map.down().first() {
-        Some(silent) if in_force < ClusterVersion::NEWEST => {
-            Err(format!("node {silent} does not answer, and may run an earlier release"))
-        }
-        Some(_) | None => Ok(()),
     }
 }
 

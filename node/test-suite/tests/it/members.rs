@@ -34,12 +34,6 @@ async fn p10_a_node_is_replaced_only_where_a_majority_is_left() {
     for shard in 0..SHARDS {
         cluster.leader(shard).await;
     }
-    cluster.stop(5);
-    let port = cluster.addr(1).port();
-    let first = Change::SetAddress(v1::SetAddress { node: 1, addr: format!("localhost:{port}") });
-    refused(&cluster, first.clone(), "node 5 does not answer").await;
-    cluster.restart(5);
-    until("the first change", async || change(&cluster, first.clone()).await.is_ok()).await;
     cluster.stop(4);
     cluster.stop(5);
     let replace = Change::Replace(v1::ReplaceNode { node: 5, addr: "127.0.0.1:9".to_owned() });
@@ -53,7 +47,7 @@ async fn p10_a_node_is_replaced_only_where_a_majority_is_left() {
     .await;
     let reply = change(&cluster, replace).await.unwrap();
     assert_eq!(reply.node, 6, "it is done once");
-    assert_eq!(reply.record.unwrap().epoch, 2);
+    assert_eq!(reply.record.unwrap().epoch, 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -66,8 +60,7 @@ async fn first_reconfiguration_may_set_a_new_address() {
     cluster.stop(4);
     cluster.restart_on_new_port(4);
     let is_at = |addr| Change::SetAddress(v1::SetAddress { node: 4, addr });
-    let of_another = format!("localhost:{}", cluster.addr(1).port());
-    refused(&cluster, is_at(of_another), "node 4 does not answer").await;
+    refused(&cluster, is_at(cluster.addr(1).to_string()), "node 1 already uses").await;
     let moved = is_at(cluster.addr(4).to_string());
     until("the new address", async || change(&cluster, moved.clone()).await.is_ok()).await;
 }

@@ -58,13 +58,10 @@ fn p3_repair_needs_a_healthy_majority_without_the_node() {
 }
 
 #[test]
-fn automatic_repair_waits_for_other_repairs_releases_and_forks() {
+fn automatic_repair_waits_for_other_repairs_and_forks_but_not_for_an_upgrade_or_a_silent_node() {
     let obstacle = |discarded: &[u64], change: fn(&mut Map)| {
         let mut found = Ok(());
         check(5, discarded, |map| {
-            for health in map.stores.values_mut().flatten() {
-                rowlock_node::base::BUILD.version.clone_into(&mut health.release);
-            }
             change(map);
             found = check_automatic(map, NodeId(1));
         })
@@ -83,7 +80,8 @@ fn automatic_repair_waits_for_other_repairs_releases_and_forks() {
         "node 2 is being repaired",
         "its new store has no replicas yet"
     );
-    assert_eq!(obstacle(&[], |map| second(map).release.clear()), "node 2 runs another release");
+    assert_eq!(obstacle(&[], |map| second(map).release = "0.3.0".to_owned()), "");
+    assert_eq!(obstacle(&[], |map| drop(map.stores.remove(&NodeId(2)))), "");
     assert_eq!(obstacle(&[], fork), "the history of node 2 has forked");
 }
 
