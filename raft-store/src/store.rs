@@ -386,7 +386,7 @@ impl Store {
     ) -> Result<Self, Error> {
         let disk = Disk::new(engine);
         let (incarnation, identity) = write_or_check_identity(&disk, &identity)?;
-        let disk = disk.with_mark(incarnation.0)?;
+        let disk = disk.with_mark(identity.node, incarnation.0)?;
 
         let has_mark_file = tuning.marking != Marking::Off;
         let mark_upkeep = has_mark_file

@@ -8,6 +8,10 @@ use rowlock_proto::shard::ShardId;
 pub enum Doubt {
     #[error("the store ends at write {found}, but it had synced {marked} writes")]
     BelowMark { found: u64, marked: u64 },
+    #[error(
+        "the file store.mark is missing, damaged or of another store, so the store can't prove that it is complete"
+    )]
+    MarkLost,
     #[error("the store's file {name} is missing, or shorter than it was")]
     FileLost { name: String },
     #[error(

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use rowlock_core::fault_injection::{Bug, is_injected};
+use rowlock_proto::ids::NodeId;
 use tokio::sync::watch;
 
 use crate::engine::doubt::Doubt;
@@ -55,8 +56,8 @@ impl From<Fault> for std::io::Error {
 pub(crate) struct Disk {
     engine: Arc<dyn Engine>,
     first: watch::Sender<Option<Fault>>,
-    /// Set if syncs write the mark, which belongs to this incarnation of the store.
-    marked_incarnation: Option<u64>,
+    /// Set if syncs write the mark, which belongs to this node and this incarnation of its store.
+    mark_owner: Option<(NodeId, u64)>,
     /// The engine's sequence, as far as it is durable.
     synced: Arc<AtomicU64>,
     queue: Arc<WriteQueue>,
@@ -67,12 +68,12 @@ impl Disk {
         // An engine makes durable all that it finds when it opens.
         let synced = Arc::new(AtomicU64::new(engine.sequence()));
         let queue = Arc::default();
-        Self { engine, first: watch::Sender::new(None), marked_incarnation: None, synced, queue }
+        Self { engine, first: watch::Sender::new(None), mark_owner: None, synced, queue }
     }
 
     /// Writes the mark now, and after every later sync. The store's identity must be durable.
-    pub(crate) fn with_mark(self, incarnation: u64) -> Result<Self, Fault> {
-        let disk = Self { marked_incarnation: Some(incarnation), ..self };
+    pub(crate) fn with_mark(self, node: NodeId, incarnation: u64) -> Result<Self, Fault> {
+        let disk = Self { mark_owner: Some((node, incarnation)), ..self };
         disk.write_mark(disk.synced_sequence())?;
         Ok(disk)
     }
@@ -194,8 +195,9 @@ impl Disk {
     }
 
     fn write_mark(&self, sequence: u64) -> Result<(), Fault> {
-        let Some(incarnation) = self.marked_incarnation else { return Ok(()) };
-        self.or_raise("write the mark", self.engine.write_mark(Mark { incarnation, sequence }))
+        let Some((node, incarnation)) = self.mark_owner else { return Ok(()) };
+        let mark = Mark { incarnation, sequence, node: Some(node) };
+        self.or_raise("write the mark", self.engine.write_mark(mark))
     }
 
     pub(crate) fn secure_mark(&self) -> Result<(), Fault> {

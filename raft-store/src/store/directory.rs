@@ -9,8 +9,9 @@ use rowlock_proto::shard::ShardId;
 use super::{Config, Error, Identity, Store, read_own_identity};
 use crate::engine::doubt::Doubt;
 use crate::engine::keys::{self, KeyRange, Space};
+use crate::engine::mark::file::{self, Record};
 use crate::engine::mark::inspect::{Inspection, check_manifest};
-use crate::engine::mark::{Marking, file, gaps};
+use crate::engine::mark::{Marking, gaps};
 use crate::engine::reserve::{Level, Reserve};
 use crate::engine::rocks::{RocksEngine, Setup};
 use crate::engine::{self, Batch, Engine as _, Rows};
@@ -114,7 +115,7 @@ impl Store {
 /// Looks for a gap, with the help of the mark beside `marked_dir`.
 fn check_gaps(config: &Config, found: &Inspection, marked_dir: &Path) -> Result<(), Error> {
     let incarnation = incarnation_of(found, &config.identity)?;
-    let record = file::read(marked_dir).map_err(engine::Error::Mark)?;
+    let record = read_mark(marked_dir, &config.identity)?;
     let own = record.filter(|record| incarnation == Some(Incarnation(record.mark.incarnation)));
 
     Ok(gaps::check(&config.dir, found, own.as_ref().map(|record| &record.files))?)
@@ -125,29 +126,47 @@ fn incarnation_of(found: &Inspection, owner: &Identity) -> Result<Option<Incarna
     Ok(Some(read_own_identity(stored, owner)?.0))
 }
 
+/// Returns the valid mark beside `dir`, unless it names another node.
+fn read_mark(dir: &Path, owner: &Identity) -> Result<Option<Record>, Error> {
+    let record = file::read(dir).map_err(engine::Error::Mark)?;
+    Ok(record.filter(|record| record.mark.node.is_none_or(|node| node == owner.node)))
+}
+
 fn compare_with_mark(
     dir: &Path,
     owner: &Identity,
     inspected: Result<Inspection, engine::Error>,
 ) -> Result<Option<Incarnation>, Error> {
-    let Some(record) = file::read(dir).map_err(engine::Error::Mark)? else {
-        let incarnation = incarnation_of(&inspected?, owner)?;
-        if incarnation.is_some() {
-            tracing::warn!(
-                "the store has no mark, so it can't prove that it is complete: writing one. This is expected once after an upgrade"
-            );
-        }
-        return Ok(incarnation);
+    let record = read_mark(dir, owner)?;
+    let found = inspected.map_err(|error| explain_failure(dir, record.as_ref(), error))?;
+
+    let Some(incarnation) = incarnation_of(&found, owner)? else {
+        // The identity is durable before the mark's file is created, so even a damaged mark shows that there was a store.
+        let had_store = found.had_mark || file::exists(dir).map_err(engine::Error::Mark)?;
+        return if had_store { Err(Doubt::Emptied.into()) } else { Ok(None) };
     };
 
-    // RocksDB has many errors for a shortened manifest. The mark knows the cause.
-    let found =
-        inspected.or_else(|error| check_manifest(dir, record.files.manifest).and(Err(error)))?;
-
-    let incarnation = incarnation_of(&found, owner)?;
-    if incarnation == Some(Incarnation(record.mark.incarnation)) {
-        found.check_files(dir, &record.files)?;
+    match record.filter(|record| record.mark.incarnation == incarnation.0) {
+        Some(own) => {
+            found.check_files(dir, &own.files)?;
+            own.mark.check(Some(incarnation.0), found.sequence)?;
+        }
+        None if found.had_mark => return Err(Doubt::MarkLost.into()),
+        // The store is of a release without marks, or its first start was interrupted before it could vote.
+        None => tracing::warn!(
+            "the store has never had a mark, so it can't prove that it is complete: writing one. This is expected once after an upgrade from before 0.3.0"
+        ),
     }
-    record.mark.check(incarnation.map(|incarnation| incarnation.0), found.sequence)?;
-    Ok(incarnation)
+    Ok(Some(incarnation))
+}
+
+/// Returns the reason why a store can't be inspected. RocksDB has many errors for a shortened manifest, and not all of
+/// them count as damage, so the mark has the last word.
+fn explain_failure(dir: &Path, record: Option<&Record>, error: engine::Error) -> engine::Error {
+    if let Some(record) = record {
+        return check_manifest(dir, record.files.manifest).err().unwrap_or(error);
+    }
+
+    let is_doubt = matches!(error, engine::Error::InDoubt(_));
+    if !is_doubt && file::is_marked(dir).unwrap_or(false) { Doubt::MarkLost.into() } else { error }
 }

@@ -21,7 +21,8 @@ struct Theatre {
 
 impl Theatre {
     async fn open(nodes: u64) -> Self {
-        let cluster = Playground::start(&format!("--apis 0 --shards 1 --nodes {nodes}"));
+        let flags = format!("--apis 0 --shards 1 --nodes {nodes} --replicas {nodes}");
+        let cluster = Playground::start(&flags);
         let event = make_events(&cluster.client().await, 1, 100).await[0];
         Self { cluster, event }
     }
@@ -214,6 +215,57 @@ async fn p3_node_without_its_log_waits_for_the_only_copy_and_then_repairs_itself
     cluster.run("node accept-loss 3 --yes").exits(1).says("no loss has to be accepted");
     assert_eq!(cluster.json("node repair 3")["outcome"], "repaired");
     assert!(theatre.dir(3).join("store.kept-2/store/CURRENT").exists());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn p3_node_that_has_lost_its_mark_with_its_log_waits_for_the_only_copy_and_repairs_itself() {
+    let theatre = Theatre::open(3).await;
+    let cluster = &theatre.cluster;
+    cluster.retry("verify");
+
+    // Node 3 has seen no later state of node 2 than this, so it can't tell that the log is short.
+    cluster.kill(3);
+    let store = theatre.dir(2).join("store");
+    let (log, before_sale) =
+        files(&store).into_iter().rfind(|(name, _)| name.ends_with(".log")).unwrap();
+    theatre.hold(1, 5).await;
+
+    cluster.kill(1);
+    cluster.kill(2);
+    fs::write(store.join(log), before_sale).unwrap();
+    let mark = theatre.dir(2).join("store.mark");
+    fs::write(&mark, vec![0; fs::read(&mark).unwrap().len()]).unwrap();
+
+    theatre.start(2);
+    theatre.start(3);
+    cluster.logged(2, &["store-in-doubt", "store.mark is missing, damaged"]);
+    assert_eq!(cluster.await_diagnosis(Some("store-in-doubt"))["nodes"], json!([2]));
+    cluster.run("status").exits(1).says("shard 0 has no leader");
+
+    theatre.start(1);
+    theatre.await_repair(2);
+    theatre.assert_taken(2, 5).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn p3_node_in_doubt_repairs_itself_while_another_of_five_is_lost() {
+    let theatre = Theatre::open(5).await;
+    let cluster = &theatre.cluster;
+    theatre.hold(1, 5).await;
+    cluster.retry("verify");
+
+    cluster.kill(5);
+    cluster.kill(4);
+    theatre.delete_logs(4);
+    theatre.start(4);
+
+    cluster.logged(4, &["setting it aside"]);
+    cluster.retry("node repair 4");
+
+    // The next write needs the repaired node.
+    cluster.kill(3);
+    theatre.hold(1, 6).await;
+    theatre.assert_taken(4, 5).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -3,7 +3,7 @@
 use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use indicatif::ProgressBar;
@@ -12,7 +12,7 @@ use rand::{RngExt, SeedableRng};
 
 use super::durability::DurabilityChecker;
 use super::report::Report;
-use super::run::{Outcome, Run, Start};
+use super::run::{OPEN_MAX, Outcome, Run, Start};
 use super::{Bench, Mode, bar, mark_of};
 use crate::disk::Disk;
 
@@ -21,6 +21,9 @@ const CUTS_PER_STORE: u64 = 40;
 /// One cut in this many comes while the store is being opened.
 const EARLY: u32 = 6;
 const EARLY_MS_MAX: u64 = 40;
+/// A store's first cut comes within this time after its mark appears, while that is still being made durable.
+const MARKING_US_MAX: u64 = 3_000;
+const MARK_POLL_INTERVAL: Duration = Duration::from_micros(100);
 /// The other cuts come after fewer acknowledgements than this.
 const LINES_MAX: u64 = 250;
 
@@ -85,7 +88,10 @@ impl Store<'_> {
     ) -> anyhow::Result<(u64, bool)> {
         for cut in 0..cuts {
             let run = self.start(random.random(), false)?;
-            if random.random_ratio(1, EARLY) {
+            if cut == 0 && self.mode == Mode::Shipped {
+                self.await_mark();
+                std::thread::sleep(Duration::from_micros(random.random_range(0..MARKING_US_MAX)));
+            } else if random.random_ratio(1, EARLY) {
                 let moment = Duration::from_millis(random.random_range(0..EARLY_MS_MAX));
                 std::thread::sleep(moment);
             } else {
@@ -113,6 +119,15 @@ impl Store<'_> {
         let run = self.start(false, true)?;
         let opened = run.opened(&mut self.checker);
         Ok((cuts, self.decide(opened)))
+    }
+
+    /// Waits until a new store begins to write its mark. If it never does, its next opening reports why.
+    fn await_mark(&self) {
+        let mark = mark_of(&self.disk.data());
+        let deadline = Instant::now() + OPEN_MAX;
+        while !mark.exists() && Instant::now() < deadline {
+            std::thread::sleep(MARK_POLL_INTERVAL);
+        }
     }
 
     /// The kernel may write the mark to disk at any time, and before the log. Only then would a mark that leads show.

@@ -17,7 +17,7 @@ use super::{Bench, Mode};
 
 /// An opening that takes longer counts as endless: a normal one takes a few hundredths of a second if the machine is
 /// not busy.
-const OPEN_MAX: Duration = Duration::from_secs(60);
+pub(super) const OPEN_MAX: Duration = Duration::from_secs(60);
 
 /// Outcome of an opening.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -69,6 +69,7 @@ impl Suspension {
                 is_discarded: false,
             }),
             Doubt::BelowMark { .. }
+            | Doubt::MarkLost
             | Doubt::FileLost { .. }
             | Doubt::Gap { .. }
             | Doubt::OldCurrent { .. }

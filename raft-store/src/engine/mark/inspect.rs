@@ -9,7 +9,7 @@ use std::path::Path;
 
 use rocksdb::{DB, DBRecoveryMode, Options};
 
-use super::file::{Files, Prefix};
+use super::file::{self, Files, Prefix};
 use crate::engine::doubt::Doubt;
 use crate::engine::keys::{self, NodeRow, Space};
 use crate::engine::rocks::{handle, oldest_needed_log};
@@ -104,19 +104,20 @@ pub(crate) struct Inspection {
     pub(super) oldest_needed_log: u64,
     /// The directory has tables that the manifest does not name. A crash during a flush leaves those too.
     pub(super) has_unnamed_tables: bool,
-    /// A release that keeps marks has recorded a start in this store.
-    pub(super) had_mark: bool,
+    /// The store has had a durable mark, so it proves nothing without one.
+    pub(crate) had_mark: bool,
 }
 
 impl Inspection {
     pub(crate) fn of(dir: &Path, open_files_max: u32) -> Result<Self, Error> {
         let tables = numbered(dir, ".sst")?.len();
         let logs: Vec<String> = numbered(dir, ".log")?.into_iter().map(log_name).collect();
+        let is_marked = file::is_marked(dir).map_err(Error::Mark)?;
 
         // A crash during the first start can leave a database without column families, which can't be opened here.
         let is_empty = |name: &String| fs::metadata(dir.join(name)).is_ok_and(|log| log.len() == 0);
         if tables == 0 && logs.iter().all(is_empty) {
-            return Ok(Self::default());
+            return Ok(Self { had_mark: is_marked, ..Self::default() });
         }
 
         // RocksDB may read a damaged record for ever.
@@ -135,12 +136,15 @@ impl Inspection {
             return Err(lost(&manifest));
         }
 
+        // Release 0.3.0 writes no file `MARKED`, but it records each start after it has written the mark.
+        let has_starts = db.get_cf(handle(&db, Space::Meta), NodeRow::Starts.key())?.is_some();
+
         Ok(Self {
             identity,
             sequence: db.latest_sequence_number(),
             oldest_needed_log: oldest_needed_log(&db)?,
             has_unnamed_tables: tables > db.live_files()?.len(),
-            had_mark: db.get_cf(handle(&db, Space::Meta), NodeRow::Starts.key())?.is_some(),
+            had_mark: is_marked || has_starts,
         })
     }
 

@@ -283,7 +283,7 @@ impl Keeper {
 
         let mut file = self.file();
         let Some(file) = file.as_mut() else { return Ok(()) };
-        if !file.is_in_place()? {
+        if !file.is_in_place(dir)? {
             tracing::warn!("the store's mark was deleted or replaced: writing it anew");
             *file = MarkFile::create(dir, file.record().mark, files)?;
         } else if have_changed {

@@ -12,6 +12,9 @@
 //! Invariant: the mark may lag, but it never leads. It names only what is durable already, so it needs no sync of its
 //! own before an acknowledgement. After a killed process it is exact. After a power cut it is only older, and so puts no
 //! sound store in doubt.
+//!
+//! A store that has had a mark, and lacks a valid one of its own, is in doubt. The mark and the end of the log are the two
+//! things that a node wrote last, so one accident is likely to take both.
 
 #[cfg(feature = "rocksdb")]
 pub(crate) mod file;
@@ -31,6 +34,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use rowlock_core::fault_injection::{Bug, is_injected};
+use rowlock_proto::ids::NodeId;
 
 use crate::engine::doubt::Doubt;
 use crate::engine::fault::Disk;
@@ -55,6 +59,8 @@ pub struct Mark {
     pub incarnation: u64,
     /// See [`super::Engine::sequence`].
     pub sequence: u64,
+    /// Tells apart the oldest stores, which all have the incarnation 0. `None` in a mark of release 0.3.0.
+    pub node: Option<NodeId>,
 }
 
 impl Mark {
@@ -66,10 +72,10 @@ impl Mark {
 
         match incarnation {
             None => Err(Doubt::Emptied),
-            Some(incarnation) if incarnation == self.incarnation && sequence < self.sequence => {
+            Some(incarnation) if incarnation != self.incarnation => Err(Doubt::MarkLost),
+            Some(_) if sequence < self.sequence => {
                 Err(Doubt::BelowMark { found: sequence, marked: self.sequence })
             }
-            // A release without marks leaves the old one behind when it repairs a store. Peers check the incarnation.
             Some(_) => Ok(()),
         }
     }

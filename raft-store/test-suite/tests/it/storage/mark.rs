@@ -7,18 +7,20 @@ use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
 use rowlock_proto::ShardId;
-use rowlock_raft_store::engine::Batch;
 use rowlock_raft_store::engine::doubt::Doubt;
 use rowlock_raft_store::engine::mark::Marking;
-use rowlock_raft_store::engine::rocks::Setup;
+use rowlock_raft_store::engine::rocks::{RocksEngine, Setup};
+use rowlock_raft_store::engine::{Batch, Engine as _};
 use rowlock_raft_store::keys::{self, NodeRow, Space};
-use rowlock_raft_store::manual_driver;
 use rowlock_raft_store::store::{self, Config, Store, Tuning};
+use rowlock_raft_store::{checksum, manual_driver};
 use tempfile::TempDir;
 
 use super::replica::{Replica, STORY, entry, identity, manual_flush, run};
 
 const MARK: &str = "store.mark";
+/// Shows that the store has had a mark. Release 0.3.0 does not write this file.
+const MARKED: &str = "store/MARKED";
 /// Each entry leaves a row under this number in every column family, which shows the writes that a store has.
 const NO_GROUP: ShardId = ShardId(9_999);
 const PAGE_BYTES: usize = 4 << 10;
@@ -49,12 +51,28 @@ fn write_image(image: &Image) -> TempDir {
     data
 }
 
-fn open_as(data: &Path, marking: Marking, setup: Setup) -> Result<Replica, store::Error> {
+/// Returns the image with another content of one file. `None`: the file is deleted.
+fn with_file(image: &Image, name: &str, content: Option<&Vec<u8>>) -> Image {
+    let mut changed = image.clone();
+    changed.remove(name);
+    changed.extend(content.map(|content| (name.to_owned(), content.clone())));
+    changed
+}
+
+fn config(data: &Path, node: u64, marking: Marking) -> Config {
     let tuning = Tuning { marking, ..manual_flush() };
-    Replica::of(
-        Store::open_with(Config { dir: data.join("store"), identity: identity(1), tuning }, setup)?,
-        1,
-    )
+    Config { dir: data.join("store"), identity: identity(node), tuning }
+}
+
+fn open_as(data: &Path, marking: Marking, setup: Setup) -> Result<Replica, store::Error> {
+    Replica::of(Store::open_with(config(data, 1, marking), setup)?, 1)
+}
+
+/// Returns the mark of a store that `node` has just created.
+fn mark_of_new_store(node: u64) -> Vec<u8> {
+    let data = TempDir::new().unwrap();
+    drop(Store::open(config(data.path(), node, Marking::Checked)).unwrap());
+    fs::read(data.path().join(MARK)).unwrap()
 }
 
 fn open(data: &Path) -> Result<Replica, store::Error> {
@@ -117,23 +135,50 @@ fn damages(name: &str, bytes: &[u8], older: Option<&Vec<u8>>) -> Vec<(String, Op
     all
 }
 
-/// Starts twice on a damaged image. Returns true if it was refused.
-fn check_two_starts(image: &Image, case: &str) -> bool {
-    let data = write_image(image);
-    let [first, second] = [1, 2].map(|start| match open(data.path()) {
+/// Returns the versions of a mark that prove nothing. `None`: it is deleted.
+fn lost_marks(mark: &[u8]) -> Vec<(&'static str, Option<Vec<u8>>)> {
+    vec![
+        ("deleted", None),
+        ("emptied", Some(Vec::new())),
+        ("zeroed", Some(vec![0; mark.len()])),
+        ("cut in half", Some(mark[..mark.len() / 2].to_vec())),
+        ("of another node", Some(mark_of_new_store(2))),
+    ]
+}
+
+/// Returns the versions of a mark with a wrong bit in one of its two slots.
+fn marks_with_one_bad_slot(mark: &[u8]) -> Vec<(&'static str, Option<Vec<u8>>)> {
+    let flipped_at = |offset: usize| {
+        let mut flipped = mark.to_vec();
+        flipped[offset] ^= 1;
+        Some(flipped)
+    };
+    vec![
+        ("wrong in the first slot", flipped_at(20)),
+        ("wrong in the second slot", flipped_at(PAGE_BYTES + 20)),
+    ]
+}
+
+/// Starts on a directory that has this damaged image. Returns true if it was refused.
+fn check_start(data: &Path, image: &Image, case: &str) -> bool {
+    match open(data) {
         Ok(replica) => {
-            assert_eq!(indexes(replica), Vec::from_iter(0..STORY), "{case}, start {start}");
+            assert_eq!(indexes(replica), Vec::from_iter(0..STORY), "{case}");
             false
         }
         Err(error) => {
             assert!(error.is_damage(), "{case}: {error:?}");
-            assert!(
-                read_image(data.path()) == *image,
-                "{case}: start {start} changed a file, and failed with {error:?}"
-            );
+            assert!(read_image(data) == *image, "{case}: a file has changed after {error:?}");
             true
         }
-    });
+    }
+}
+
+/// Starts twice on a damaged image. Returns true if it was refused.
+fn check_two_starts(image: &Image, case: &str) -> bool {
+    let data = write_image(image);
+    let [first, second] =
+        [1, 2].map(|start| check_start(data.path(), image, &format!("{case}, start {start}")));
 
     assert_eq!(first, second, "{case}");
     if first {
@@ -144,11 +189,7 @@ fn check_two_starts(image: &Image, case: &str) -> bool {
 
 /// An operator may accept a store that has lost its end, but none whose column families end at different writes.
 fn check_acceptance(data: &Path, case: &str) {
-    let tuning = Tuning { marking: Marking::Accepted, ..manual_flush() };
-    let Ok(store) = Store::open(Config { dir: data.join("store"), identity: identity(1), tuning })
-    else {
-        return;
-    };
+    let Ok(store) = Store::open(config(data, 1, Marking::Accepted)) else { return };
 
     let rows = (0..STORY).flat_map(|index| Space::ALL.map(|space| (space, index)));
     let found = rows.map(|(space, index)| store.engine().get(space, &keys::log(NO_GROUP, index)));
@@ -157,25 +198,35 @@ fn check_acceptance(data: &Path, case: &str) {
     assert!(found.is_sorted_by_key(Option::is_none), "{case}: the accepted store has a gap");
 }
 
-/// Damages each file of an image in every way, and all of them together.
+/// Damages each file of an image in every way, alone and together with the mark, and all of them together.
 fn check_every_damage(sound: &Image, older: &Image) {
     assert!(!check_two_starts(sound, "no damage"));
+    let mut bad_marks = lost_marks(&sound[MARK]);
+    bad_marks.extend(marks_with_one_bad_slot(&sound[MARK]));
+
+    let check_with_bad_marks = |image: &Image, case: &str| {
+        for (damage, mark) in &bad_marks {
+            let image = with_file(image, MARK, mark.as_ref());
+            check_start(write_image(&image).path(), &image, &format!("{case}, mark {damage}"));
+        }
+    };
 
     for (name, bytes) in sound.iter().filter(|(name, _)| !name.contains("/LO")) {
         for (damage, content) in damages(name, bytes, older.get(name)) {
-            let mut image = sound.clone();
-            image.remove(name);
-            image.extend(content.map(|content| (name.clone(), content)));
+            let image = with_file(sound, name, content.as_ref());
+            let case = format!("{name} {damage}");
 
-            let is_refused = check_two_starts(&image, &format!("{name} {damage}"));
-            assert!(!is_refused || name != MARK, "a sound store is refused with its mark {damage}");
+            check_two_starts(&image, &case);
+            if name != MARK {
+                check_with_bad_marks(&image, &case);
+            }
         }
     }
 
-    for (case, mut image) in [("no store", Image::new()), ("older store", older.clone())] {
-        image.insert(MARK.to_owned(), sound[MARK].clone());
-        assert!(check_two_starts(&image, case));
+    for (case, image) in [("no store", Image::new()), ("older store", older.clone())] {
+        assert!(check_two_starts(&with_file(&image, MARK, sound.get(MARK)), case));
     }
+    check_with_bad_marks(older, "older store");
 }
 
 /// Lives through the story, with a restart and optionally a flush. Returns the replica and an earlier image.
@@ -218,6 +269,127 @@ fn p3_store_with_an_older_log_and_any_damaged_file_is_whole_or_refused_and_uncha
 
     assert_eq!(image.keys().filter(|name| name.ends_with(".log")).count(), 2);
     check_every_damage(&image, &older);
+}
+
+#[test]
+fn p3_store_that_has_never_flushed_with_any_damaged_file_is_whole_or_refused_and_unchanged() {
+    let data = TempDir::new().unwrap();
+    let mut replica = open(data.path()).unwrap();
+    acknowledge(&mut replica, 0..2);
+    let older = read_image(data.path());
+    run(replica.append((2..STORY).map(entry).collect())).unwrap();
+
+    check_every_damage(&read_image(data.path()), &older);
+}
+
+#[test]
+fn p3_store_without_its_own_mark_is_in_doubt_until_the_mark_is_back_or_it_is_accepted() {
+    let data = TempDir::new().unwrap();
+    let (replica, _) = live(data.path(), false);
+    replica.store.write_row(NodeRow::Starts, &[]).unwrap();
+    replica.store.sync().unwrap();
+    let sound = read_image(data.path());
+
+    let mut marks = lost_marks(&sound[MARK]);
+    marks.push(("of the node's earlier store", Some(mark_of_new_store(1))));
+    for (damage, mark) in marks {
+        let image = with_file(&sound, MARK, mark.as_ref());
+        let of_release_0_3 = with_file(&image, MARKED, None);
+
+        for image in [image, of_release_0_3] {
+            let data = write_image(&image);
+            let Err(refusal) = open(data.path()) else { panic!("opens with its mark {damage}") };
+            assert!(refusal.doubt().is_some(), "mark {damage}: {refusal:?}");
+
+            drop(open_as(data.path(), Marking::Accepted, Setup::default()).unwrap());
+            assert_eq!(indexes(open(data.path()).unwrap()), Vec::from_iter(0..STORY));
+        }
+    }
+
+    assert!(!check_two_starts(&with_file(&sound, MARKED, None), "a sound store of 0.3.0"));
+    for (damage, mark) in marks_with_one_bad_slot(&sound[MARK]) {
+        assert!(!check_two_starts(&with_file(&sound, MARK, mark.as_ref()), damage));
+    }
+}
+
+#[test]
+fn p3_damaged_mark_without_a_store_begins_no_new_store() {
+    let image = Image::from([(MARK.to_owned(), vec![0; 2 * PAGE_BYTES])]);
+    assert_eq!(open(write_image(&image).path()).err().unwrap().doubt(), Some(&Doubt::Emptied));
+}
+
+#[test]
+fn p3_store_that_got_its_first_mark_in_an_upgrade_is_in_doubt_without_that_mark_and_its_log() {
+    let data = TempDir::new().unwrap();
+    acknowledge(&mut open_as(data.path(), Marking::Off, Setup::default()).unwrap(), 0..10);
+    let mut replica = open(data.path()).unwrap();
+    replica.store.write_row(NodeRow::Starts, &[]).unwrap();
+    acknowledge(&mut replica, 10..STORY);
+
+    let mut image = read_image(data.path());
+    image.retain(|name, _| name != MARK && !name.ends_with(".log"));
+    assert!(check_two_starts(&image, "no mark and no log"));
+}
+
+#[test]
+fn p3_store_without_an_incarnation_is_in_doubt_with_the_mark_of_another_such_store() {
+    let [own, other] = [1, 2].map(|node| {
+        let mut batch = Batch::default();
+        batch.put_with(Space::Meta, &keys::identity(), |out| {
+            checksum::wrap(1, out, |out| {
+                out.extend(identity(node).cluster);
+                out.extend(node.to_be_bytes());
+            });
+        });
+
+        let data = TempDir::new().unwrap();
+        let engine = RocksEngine::open(&data.path().join("store")).unwrap();
+        engine.write(&batch).unwrap();
+        engine.sync().unwrap();
+        drop(engine);
+
+        drop(Store::open(config(data.path(), node, Marking::Checked)).unwrap());
+        data
+    });
+    let check = || Store::check(&config(own.path(), 1, Marking::Checked));
+    check().unwrap();
+
+    fs::copy(other.path().join(MARK), own.path().join(MARK)).unwrap();
+    assert!(check().unwrap_err().doubt().is_some());
+}
+
+#[test]
+fn power_cut_while_the_first_mark_is_written_puts_no_store_in_doubt() {
+    let data = TempDir::new().unwrap();
+    acknowledge(&mut open_as(data.path(), Marking::Off, Setup::default()).unwrap(), 0..STORY);
+    drop(open(data.path()).unwrap());
+
+    // This file is created only after the mark is durable.
+    let image = with_file(&read_image(data.path()), MARKED, None);
+    let mut unfinished = damages(MARK, &image[MARK], None);
+    unfinished.push(("only its length".to_owned(), Some(vec![0; 2 * PAGE_BYTES])));
+    unfinished.push(("complete".to_owned(), Some(image[MARK].clone())));
+
+    for (step, mark) in unfinished {
+        assert!(!check_two_starts(&with_file(&image, MARK, mark.as_ref()), &step), "{step}");
+    }
+}
+
+#[test]
+fn mark_that_is_overwritten_under_an_idle_store_is_written_anew() {
+    for content in [vec![0; 2 * PAGE_BYTES], mark_of_new_store(2)] {
+        let data = TempDir::new().unwrap();
+        let (replica, _) = live(data.path(), false);
+        replica.store.engine().secure_mark().unwrap();
+        let sound = fs::read(data.path().join(MARK)).unwrap();
+
+        fs::write(data.path().join(MARK), &content).unwrap();
+        replica.store.engine().secure_mark().unwrap();
+
+        let image = read_image(data.path());
+        assert!(image[MARK] != content && image[MARK].len() == sound.len());
+        assert!(!check_two_starts(&image, "killed a moment later"));
+    }
 }
 
 #[test]
