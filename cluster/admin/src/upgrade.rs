@@ -5,18 +5,23 @@
 //! run leaves some shards raised. Both kinds serve, and the next run skips the raised ones.
 
 pub mod desk_ends;
+pub mod release;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
+use futures_util::future::{join, join_all};
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::reporter::Reporter;
 use rowlock_proto::v1;
 use rowlock_proto::version::ClusterVersion;
+use rowlock_registry::presence;
 use serde::Serialize;
 use tonic::Code;
 
+use self::release::Release;
+use crate::diagnosis::printable;
 use crate::majority::leader_rank;
 
 /// Time for a shard to have a leader that raises it, and for all replicas to follow.
@@ -93,6 +98,21 @@ pub(crate) fn earlier_api_servers<'a>(
     servers.map(|server| format!("{} (pid {})", server.address, server.pid)).collect()
 }
 
+/// Names the running API servers that announce a release without this cluster version.
+///
+/// Nodes notice a server only when it asks for a lease. From release 0.3.0 on, a server leaves most leases to others, so
+/// it may never ask. Those are the servers that announce their health.
+pub(crate) fn announced_without(version: u32, announced: &[v1::ApiServer]) -> BTreeSet<String> {
+    let is_running = |server: &&v1::ApiServer| !server.stopped && presence::is_running(server);
+    let lacks_version = |server: &&v1::ApiServer| {
+        let release = Release::parse(&server.build).filter(|_| server.health.is_some());
+        release.is_some_and(|release| release.cluster_version_max() < version)
+    };
+
+    let earlier = announced.iter().filter(is_running).filter(lacks_version);
+    earlier.map(|server| printable(&server.name)).collect()
+}
+
 impl Survey {
     /// Asks all nodes.
     pub async fn take(endpoints: &[String]) -> anyhow::Result<Self> {
@@ -101,10 +121,18 @@ impl Survey {
             let status = crate::status(&node.addr).await;
             (node.node, status.map_err(|error| tracing::debug!("{error:#}")).ok())
         });
-        Ok(Self::of(&map, &futures_util::future::join_all(asked).await.into_iter().collect()))
+        let lists = map.nodes.iter().map(|node| crate::api_servers(&node.addr));
+        let (known, lists) = Box::pin(join(join_all(asked), join_all(lists))).await;
+
+        let announced = presence::newest(lists.into_iter().flatten());
+        Ok(Self::of(&map, &known.into_iter().collect(), &announced))
     }
 
-    pub fn of(map: &v1::ClusterMap, known: &BTreeMap<u64, Option<v1::StatusReply>>) -> Self {
+    pub fn of(
+        map: &v1::ClusterMap,
+        known: &BTreeMap<u64, Option<v1::StatusReply>>,
+        announced: &[v1::ApiServer],
+    ) -> Self {
         let status_of = |node| known.get(&node).and_then(Option::as_ref);
         let nodes: Vec<Node> =
             map.nodes.iter().map(|it| Node::of(it, status_of(it.node))).collect();
@@ -129,7 +157,8 @@ impl Survey {
                 replica.shard
             ));
         }
-        let earlier_api_servers = earlier_api_servers(known.values().flatten());
+        let mut earlier_api_servers = earlier_api_servers(known.values().flatten());
+        earlier_api_servers.extend(announced_without(target_version, announced));
         obstacles.extend(earlier_api_servers.iter().map(|server| {
             format!("the API server at {server} runs an earlier program: upgrade or stop it")
         }));

@@ -2,7 +2,7 @@
 //!
 //! Up to release 0.2.0, each server asks every shard for the lease of the users' lists every few seconds, as
 //! `api-PID-RANDOM`. From cluster version 3 on, that name ends with the newest version that the server supports, as in
-//! `-v3`. A later server may never ask for that lease, so only its announcements can show its release.
+//! `-v3`. A later server may never ask for that lease, so `rowctl` reads its release from its announcements.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;

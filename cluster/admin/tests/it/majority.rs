@@ -75,6 +75,6 @@ fn of_two_leaders_in_one_term_the_higher_replica_leads() {
     for (term_of_node_2, leader) in [(3, 1), (4, 2)] {
         let known = [leading(places[0], 3), leading(places[1], term_of_node_2)].into();
         assert_eq!(status::build(&map, &known).shards[0].leader, Some(leader));
-        assert_eq!(Survey::of(&map, &known).shards[0].leader, Some(leader));
+        assert_eq!(Survey::of(&map, &known, &[]).shards[0].leader, Some(leader));
     }
 }

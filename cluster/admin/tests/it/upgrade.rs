@@ -1,12 +1,18 @@
 //! Tests of `src/upgrade.rs`.
 
 use rowlock_cluster_admin::upgrade::{Stage, Survey};
+use rowlock_cluster_base::version::BUILD;
 use rowlock_proto::v1;
+use rowlock_proto::version::ClusterVersion;
 
 /// Supported version, required version, and the versions of shards 0 and 1. All are 0 on a node of `ea85dc10`.
 type Reported = Option<(u32, u32, [u32; 2])>;
 
 fn survey(nodes: [Reported; 2]) -> Survey {
+    survey_with(nodes, &[])
+}
+
+fn survey_with(nodes: [Reported; 2], api_servers: &[v1::ApiServer]) -> Survey {
     let shard = |shard| v1::ShardEntry { shard, ..v1::ShardEntry::default() };
     let node = |node| v1::NodeEntry { node, ..v1::NodeEntry::default() };
     let (nodes_of_map, shards) = ([1, 2].map(node).to_vec(), [0, 1].map(shard).to_vec());
@@ -22,7 +28,7 @@ fn survey(nodes: [Reported; 2]) -> Survey {
         replicas: (0..).zip(shards).map(replica).collect(),
         ..v1::StatusReply::default()
     };
-    Survey::of(&map, &(1..).zip(nodes.map(|node| node.map(status))).collect())
+    Survey::of(&map, &(1..).zip(nodes.map(|node| node.map(status))).collect(), api_servers)
 }
 
 #[test]
@@ -46,4 +52,26 @@ fn stage_and_obstacles_follow_from_the_nodes_reports() {
         let first = survey.obstacles.first().map_or("", String::as_str);
         assert!(first.starts_with(obstacle) && first.is_empty() == obstacle.is_empty(), "{first}");
     }
+}
+
+#[test]
+fn running_api_server_that_announces_an_earlier_release_delays_the_finalisation() {
+    let upgraded = Some((ClusterVersion::NEWEST.number(), 4, [4, 4]));
+    let earlier = v1::ApiServer {
+        name: "web-1/0.0.0.0:8080".to_owned(),
+        build: "0.3.0 (0123456789ab)".to_owned(),
+        health: Some(v1::ApiServerHealth::default()),
+        ..v1::ApiServer::default()
+    };
+
+    let waiting = survey_with([upgraded; 2], std::slice::from_ref(&earlier));
+    assert_eq!(waiting.stage, Stage::Upgrading);
+    assert!(waiting.obstacles[0].contains(&earlier.name), "{:?}", waiting.obstacles);
+
+    let harmless = [
+        v1::ApiServer { build: BUILD.text.to_owned(), ..earlier.clone() },
+        v1::ApiServer { stopped: true, ..earlier.clone() },
+        v1::ApiServer { age_ms: 60_000, ..earlier },
+    ];
+    assert_eq!(survey_with([upgraded; 2], &harmless).stage, Stage::Ready);
 }

@@ -56,6 +56,16 @@ fn as_previous_release(facts: &mut Facts, names: &[&str]) {
 }
 
 #[test]
+fn server_of_an_earlier_release_that_asks_for_no_lease_is_found_by_its_announcement() {
+    let earlier = |facts: &mut Facts| {
+        for server in &mut facts.api_servers {
+            server.build = "0.3.0 (0123456789ab)".to_owned();
+        }
+    };
+    check(shop(earlier), &["api-server-outdated"], "host-a/0.0.0.0:8080");
+}
+
+#[test]
 fn expected_server_that_does_not_run_is_a_fault_with_a_cure() {
     check(selling, &[], "ready");
 

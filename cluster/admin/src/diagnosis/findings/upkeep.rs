@@ -8,7 +8,7 @@ use super::{Checks, Finding, Severity};
 use crate::diagnosis::api_servers::unannounced;
 use crate::diagnosis::metrics::Series;
 use crate::majority::named;
-use crate::upgrade::{Stage, Survey, earlier_api_servers};
+use crate::upgrade::{Stage, Survey, announced_without, earlier_api_servers};
 
 // These are the thresholds of the alerts on the same subjects.
 const CONSUMER_LAG_S_MAX: f64 = 300.0;
@@ -70,8 +70,8 @@ impl<'a> Checks<'a> {
             let build = format!("{} {}", reading.status.version, reading.status.commit);
             builds.entry(build.trim().to_owned()).or_default().push(node);
         }
-        let survey = Survey::of(&facts.map, &facts.later.known());
-        let outdated = if survey.stage == Stage::Finalized {
+        let survey = Survey::of(&facts.map, &facts.later.known(), &facts.api_servers);
+        let mut outdated = if survey.stage == Stage::Finalized {
             earlier_api_servers(facts.later.readings().map(|(_, reading)| &reading.status))
         } else if survey.cluster_version >= Some(ClusterVersion::V3.number()) {
             // Every server that supports version 3 announces itself.
@@ -79,6 +79,10 @@ impl<'a> Checks<'a> {
         } else {
             BTreeSet::new()
         };
+        let in_force = survey.cluster_version.unwrap_or_default();
+        let announced = announced_without(in_force, &facts.api_servers);
+        outdated.extend(announced.iter().cloned());
+
         if !outdated.is_empty() {
             let what = "an API server is older than the cluster version";
             let why =
@@ -87,7 +91,10 @@ impl<'a> Checks<'a> {
             let statuses = facts.later.readings().map(|(_, reading)| &reading.status);
             let hosts =
                 statuses.flat_map(|it| &it.earlier_api_servers).map(|it| it.address.as_str());
-            let stops = hosts.map(|host| self.commands.api_server_at(Some(host)).stop());
+            let connected = hosts.map(|host| self.commands.api_server_at(Some(host)));
+            let listed = self.servers.iter().filter(|server| announced.contains(&server.name));
+            let services = connected.chain(listed.map(|server| self.commands.api_server(server)));
+            let stops: BTreeSet<String> = services.map(|service| service.stop()).collect();
 
             let finding =
                 Finding::new("api-server-outdated", "operate/upgrades.md#finalising", what, why);
