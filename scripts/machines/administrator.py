@@ -27,7 +27,7 @@ def install_package(machine: Machine, kind: str) -> None:
 
 def add_user_with_sudo(machine: Machine, user: str) -> None:
     machine.run(f"useradd --create-home --shell /bin/bash {user}")
-    machine.run(f"install -m 440 /dev/stdin /etc/sudoers.d/{user}", stdin=f"{user} ALL=(ALL) NOPASSWD: ALL\n")
+    machine.run(f"umask 337 && cat >/etc/sudoers.d/{user}", stdin=f"{user} ALL=(ALL) NOPASSWD: ALL\n")
     machine.run("mkdir -m 700 .ssh", user)
 
 

@@ -291,7 +291,7 @@ note_repairs() {
     [ -n "$repaired" ] || return 0
 
     runs="$(for unit in $units; do systemctl show --property InvocationID --value "$unit"; done | xargs)"
-    [ -f "$config/installed.repaired" ] || install -m 600 /dev/null "$config/installed.repaired"
+    (umask 077 && : >>"$config/installed.repaired")
     for name in $repaired; do
         echo "$name $runs"
     done >>"$config/installed.repaired"
@@ -466,8 +466,14 @@ remove_unused_files() {
 
 # The mark comes before the files, so that an older folder is refused even if this installation is interrupted.
 install_mark() {
-    tail -n 1 history 2>/dev/null | install -m 600 /dev/stdin "$config/installed.mark.new"
-    mv "$config/installed.mark.new" "$config/installed.mark"
+    tail -n 1 history 2>/dev/null | write_private "$config/installed.mark"
+}
+
+# Replaces a file with the standard input, in one step. The `install` of uutils, which Ubuntu uses, fails to copy a pipe
+# over an existing file.
+write_private() {
+    (umask 077 && cat >"$1.new")
+    mv "$1.new" "$1"
 }
 
 install_files() {
@@ -476,7 +482,7 @@ install_files() {
     [ "$is_rehearsal" = false ] || echo "$cluster" >"$config/rehearsal"
     rm -f bootstrap
 
-    (cd config && echo "$files" | xargs sha256sum) | install -m 600 /dev/stdin "$config/installed.sha256"
+    (cd config && echo "$files" | xargs sha256sum) | write_private "$config/installed.sha256"
     for file in $files; do
         # Running services read their certificates again, and must not find half a file.
         install -D -o "$user" -g "$group" -m 600 "config/$file" "$config/$file.new"

@@ -61,6 +61,18 @@ fn renumber_node(host: &Host) {
     host.run(&format!("{edit} {INSTALL} shop/machines/a/config/node.conf")).exits(0);
 }
 
+/// Writes the script that `rowctl cluster apply` runs on machine `a` to the file `agent`.
+fn write_agent(host: &Host) {
+    let path = |name: &str| host.path(name).display().to_string();
+    let agent = include_str!("../../apply/src/session/agent.sh")
+        .replace("@CONFIG@", &path("etc/machine-a"))
+        .replace("@UNIT_DIR@", &path("units"))
+        .replace("@NODE_UNIT@", NODE)
+        .replace("@API_UNIT@", API)
+        .replace("@BACKUP_UNIT@", BACKUP);
+    host.write("agent", &agent);
+}
+
 /// Returns the calls of `systemctl` since the last look.
 fn take_calls(host: &Host) -> String {
     let calls = host.read("home/systemctl.log");
@@ -328,6 +340,38 @@ fn file_that_was_moved_aside_is_deleted_if_the_folder_has_its_keys_and_else_name
     assert_eq!(host.run("ls etc/machine-a | grep replaced").stdout, "ticket.key.replaced-2\n");
 }
 
+/// Acts as the `install` of uutils before 0.13. If the target exists, that resolves the source's path, and a pipe has none.
+const INSTALL_OF_UUTILS: &str = r#"for word; do source="${target:-}" target="$word"; done
+if [ -f "$target" ] && ! realpath -e "$source" >/dev/null 2>&1; then
+    echo "install: No such file or directory" >&2
+    exit 1
+fi
+exec /usr/bin/install "$@""#;
+
+#[test]
+fn installation_is_repeated_with_the_coreutils_of_ubuntu_also_after_an_interruption() {
+    let (host, _) = initialised();
+    host.mock("install", INSTALL_OF_UUTILS);
+    host.run("for time in 1 2; do echo text | install /dev/stdin probe; done").exits(1);
+
+    host.run(INSTALL).exits(0);
+    let sums = host.read("etc/machine-a/installed.sha256");
+    host.run(INSTALL).exits(0);
+
+    let interrupt = "cd etc/machine-a; umask 077; for file in installed.mark installed.sha256; do echo half >$file.new; done";
+    host.run(interrupt).exits(0);
+    host.run(INSTALL).exits(0);
+    assert_eq!(host.read("etc/machine-a/installed.sha256"), sums);
+
+    write_agent(&host);
+    host.run(interrupt).exits(0);
+    host.run("echo mark newer | sh agent").exits(0);
+    assert_eq!(host.read("etc/machine-a/installed.mark"), "newer\n");
+
+    let modes = host.run("cd etc/machine-a; stat -c %a installed.mark installed.sha256").stdout;
+    assert_eq!(modes, "600\n600\n");
+}
+
 #[test]
 fn removed_machine_loses_copies_of_its_keys_and_names_other_secrets() {
     let (host, _) = initialised();
@@ -336,15 +380,7 @@ fn removed_machine_loses_copies_of_its_keys_and_names_other_secrets() {
     host.write("etc/machine-a/api.env.replaced-1", "AWS_SECRET_ACCESS_KEY=earlier");
     host.write("etc/machine-a/tls/api.key.replaced-1", "the key in an earlier cluster");
 
-    let path = |name: &str| host.path(name).display().to_string();
-    let agent = include_str!("../../apply/src/session/agent.sh")
-        .replace("@CONFIG@", &path("etc/machine-a"))
-        .replace("@UNIT_DIR@", &path("units"))
-        .replace("@NODE_UNIT@", NODE)
-        .replace("@API_UNIT@", API)
-        .replace("@BACKUP_UNIT@", BACKUP);
-    host.write("agent", &agent);
-
+    write_agent(&host);
     host.run("echo uninstall | sh agent").exits(0).says("/api.env.replaced-1");
     assert_eq!(host.run("find etc/machine-a -type f").stdout, "etc/machine-a/api.env.replaced-1\n");
 }

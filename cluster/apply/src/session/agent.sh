@@ -153,7 +153,7 @@ api_status() {
 }
 
 do_mark() {
-    echo "$1" | install -m 600 /dev/stdin "$config/installed.mark.new"
+    (umask 077 && echo "$1" >"$config/installed.mark.new")
     mv "$config/installed.mark.new" "$config/installed.mark"
 }
 
