@@ -8,6 +8,14 @@ use rowlock_location::DEFAULT_REGION;
 use super::file::Variables;
 
 pub(super) const ACCESS_KEY: &str = "AWS_ACCESS_KEY_ID";
+/// Each of these gives access to a store, or is a part of that access.
+const CREDENTIALS: [&str; 5] = [
+    ACCESS_KEY,
+    "AWS_SECRET_ACCESS_KEY",
+    "AWS_SESSION_TOKEN",
+    "AWS_ROLE_ARN",
+    "AWS_WEB_IDENTITY_TOKEN_FILE",
+];
 /// A misspelt variable would be ignored, and Rowlock's others would override the file's settings.
 const ALLOWED: &str = "AWS_ENDPOINT_URL AWS_REGION AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_SESSION_TOKEN \
     AWS_ENDPOINT_URL_S3 AWS_DEFAULT_REGION AWS_DISABLE_BULK_DELETE AWS_EC2_METADATA_DISABLED AWS_ROLE_ARN \
@@ -32,6 +40,17 @@ pub(super) fn check(env: &Variables, table: &str) -> anyhow::Result<()> {
         ensure!(!value.contains('…'), "{name} in {table} is still the example's: fill it in");
     }
     Ok(())
+}
+
+pub(super) fn has_credentials(env: &Variables) -> bool {
+    CREDENTIALS.iter().any(|name| env.get(*name).is_some_and(|value| !value.is_empty()))
+}
+
+/// Returns true if both name the same access key or the same role.
+pub(super) fn share_credentials(one: &Variables, other: &Variables) -> bool {
+    [ACCESS_KEY, "AWS_ROLE_ARN"].into_iter().any(|name| {
+        one.get(name).is_some_and(|value| !value.is_empty() && other.get(name) == Some(value))
+    })
 }
 
 /// Formats variables so that systemd and a shell both read exactly their values.

@@ -28,7 +28,7 @@ api:
     proof-of-work-from: 1000
   ingress: {enabled: true, tlsSecretName: tickets-tls}
   autoscaling: {enabled: true}
-# Add --set-file backup.recipient=backup.key.pub.
+# Add `recipient`, with the public key in backup.key.pub.
 backup:
   enabled: true
   bucket: s3://tickets-backups/shop

@@ -175,16 +175,16 @@ backup:
   # The location: s3://BUCKET/PREFIX, or else an existing PersistentVolumeClaim.
   bucket: ""
   claimName: ""
-  # Secret with the AWS_ variables, as for api.pictures. They must also allow reading api.pictures.bucket.
+  # Secret with the AWS_ variables, other than that of api.pictures. They must also allow reading api.pictures.bucket.
   bucketSecretName: ""
-  # The public keys to encrypt for: --set-file backup.recipient=backup.key.pub. Without one, backups are not encrypted,
-  # and lack the API servers' keys.
+  # Required: the public keys to encrypt for, as in backup.key.pub.
   recipient: ""
+  # Allows backups without a recipient. They are not encrypted, and lack the API servers' keys.
+  unencrypted: false
   keepDays: 14
   # Further flags, without the dashes: {backup-every: 6h, backup-at: "03:00"}.
   settings: {}
-  # Secret with ca.crt, operator.crt and operator.key, from `rowctl cert issue operator backup --scope backup`. By
-  # default rowctl.secretName, which gives the pod all rights of an operator.
+  # Required: secret with ca.crt, operator.crt and operator.key, from `rowctl cert issue operator backup --scope backup`.
   secretName: ""
   resources:
     requests: {cpu: 100m, memory: 256Mi}

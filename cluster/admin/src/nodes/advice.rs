@@ -42,6 +42,7 @@ pub fn other_secrets(context: &Context, folder: &Folder, machine: &str) -> Vec<S
         lines.push("- any credentials of payment providers and mail servers".to_owned());
     }
     if has_credentials("api.env") {
+        // Until its first `apply`, a folder of release 0.3.0 may have given the API servers the key of the backups.
         lines.push(
             "- the access key in [api.env], or without that table in [backup.env]".to_owned(),
         );

@@ -22,6 +22,7 @@ pub(crate) use self::machines::Machine;
 pub(crate) use self::places::{check_dir, is_bucket, open_bucket};
 use crate::file::{File, Install, Service, Variables};
 use crate::record::Record;
+use crate::variables;
 
 /// The limits of `rowlock-node`.
 const MACHINES_MAX: usize = 999;
@@ -65,6 +66,7 @@ impl ClusterPlan {
         if plan.running(Service::Api).next().is_some() {
             let recorded = record.and_then(|it| it.pictures.as_ref()).map(|it| it.place.as_str());
             plan.pictures = Some(plan.choose_pictures(recorded).context("api.pictures")?);
+            plan.check_api_credentials()?;
         } else {
             let is_unused = plan.file.api.settings.is_empty() && plan.file.api.pictures.is_none();
             ensure!(is_unused, "[api] has settings, but no machine has \"api\" in its `runs`");
@@ -78,6 +80,20 @@ impl ClusterPlan {
         if let Some((a, b)) = with_zone.zip(without_zone) {
             bail!("machine {} has a zone and {} has none: give every node one", a.name, b.name);
         }
+        Ok(())
+    }
+
+    /// API servers face the public, and whoever breaks into one must not be able to delete the backups.
+    fn check_api_credentials(&self) -> anyhow::Result<()> {
+        let Some(place) = self.pictures.as_deref().filter(|place| is_bucket(place)) else {
+            return Ok(());
+        };
+
+        ensure!(
+            self.file.api.env.is_some() || !variables::has_credentials(&self.file.backup.env),
+            "API servers need credentials for the pictures, and those of [backup.env] can delete all backups: add a \
+             table [api.env] with a key that reaches only {place}"
+        );
         Ok(())
     }
 
@@ -122,7 +138,8 @@ impl ClusterPlan {
         machines.map(|it| it.host.as_str()).collect()
     }
 
-    /// Returns the variables of the API servers. They get those of the backups only if they need a bucket.
+    /// Returns the variables of the API servers. If they need a bucket and have none of their own, they
+    /// get those of the backups, which then have no credentials.
     pub(crate) fn api_variables(&self) -> Option<&Variables> {
         let needs_bucket = self.pictures.as_deref().is_some_and(is_bucket);
         self.file.api.env.as_ref().or(needs_bucket.then_some(&self.file.backup.env))

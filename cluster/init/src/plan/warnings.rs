@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::{ClusterPlan, is_bucket};
 use crate::file::{File, Service};
-use crate::variables::ACCESS_KEY;
+use crate::variables;
 
 impl ClusterPlan {
     pub(crate) fn warnings(&self) -> Vec<String> {
@@ -79,12 +79,12 @@ impl ClusterPlan {
             ));
         }
 
-        let has_credentials =
-            [ACCESS_KEY, "AWS_ROLE_ARN"].iter().any(|it| backup.env.contains_key(*it));
-        if api.env.is_none() && has_credentials && is_bucket(place) && is_bucket(&backup.location) {
+        let has_key_of_backups =
+            api.env.as_ref().is_some_and(|env| variables::share_credentials(env, &backup.env));
+        if has_key_of_backups && is_bucket(&backup.location) {
             warnings.push(format!(
-                "API servers get the credentials of [backup.env], which can delete all backups: give [api.env] a key \
-                 that reaches only {place}"
+                "[api.env] repeats the credentials of [backup.env], which can delete all backups: give it a key that \
+                 reaches only {place}"
             ));
         }
 

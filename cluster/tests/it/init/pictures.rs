@@ -102,16 +102,32 @@ fn directory_of_pictures_stays_on_its_host() {
 }
 
 #[test]
-fn api_servers_get_the_credentials_of_the_backups_only_with_a_warning() {
-    const WARNING: &str = "can delete all backups";
+fn api_servers_never_inherit_the_credentials_of_the_backups() {
+    const DANGER: &str = "can delete all backups";
     let (host, file) = (Host::new(), example().replacen("\"secret\"", "'for-backups'", 2));
+    let (start, rest) = file.split_once("[api.env]").unwrap();
+    let without_table = format!("{start}[api]{}", rest.split_once("[api]").unwrap().1);
+    let key = "AWS_ACCESS_KEY_ID = 'for-backups'\nAWS_SECRET_ACCESS_KEY = 'for-backups'";
+    let role = "AWS_ROLE_ARN = 'for-backups'\nAWS_WEB_IDENTITY_TOKEN_FILE = '/nonexistent'";
+    let with_role = without_table.replace(key, role);
+    assert_ne!(with_role, without_table);
+
+    for refused in [&without_table, &with_role] {
+        host.write_cluster_file(refused);
+        host.run(INIT).exits(2).notes(DANGER).notes("[api.env]").notes(FIRST_PLACE);
+        assert!(!host.path("shop").exists());
+    }
 
     host.write_cluster_file(&file);
-    assert!(!host.run(INIT).exits(0).stderr.contains(WARNING));
+    assert!(!host.run(INIT).exits(0).stderr.contains(DANGER));
     host.run("grep -r for-backups shop/machines/a shop/prometheus shop/cluster.json").exits(1);
 
-    let (start, rest) = file.split_once("[api.env]").unwrap();
-    host.write_cluster_file(&format!("{start}[api]{}", rest.split_once("[api]").unwrap().1));
-    host.run(INIT).exits(0).notes(WARNING);
-    assert!(host.read("shop/machines/a/config/api.env").contains("for-backups"));
+    let before = sums(&host, "shop");
+    host.write_cluster_file(&without_table);
+    host.run(INIT).exits(2).notes(DANGER);
+    assert_eq!(sums(&host, "shop"), before);
+
+    // Only the operator can give them that key, by writing it down twice.
+    host.write_cluster_file(&example());
+    host.run(INIT).exits(0).notes(DANGER);
 }

@@ -167,6 +167,7 @@ async fn pods_with_the_settings_for_production_pass_their_probes() {
     let values = [
         format!("cluster.id={CLUSTER}"),
         "cluster.founders=1,cluster.shards=1,cluster.replicasPerShard=1,node.replicas=1".to_owned(),
+        "backup.unencrypted=true".to_owned(),
         format!("api.rateLimitStore.url=redis://{nobody}"),
         format!("api.settings.smtp-url=smtps://tickets@{nobody}"),
         format!("api.settings.stripe-url=http://{nobody}"),
@@ -209,8 +210,8 @@ async fn pods_get_ready_only_with_their_data_after_a_restart_a_cold_start_and_a_
     for (pod, _) in FOUNDERS {
         old.stop(pod).await;
     }
-    let backups =
-        "backup.enabled=true,backup.claimName=backups,backup.secretName=rowlock-backup-certificate";
+    let backups = "backup.enabled=true,backup.unencrypted=true,backup.claimName=backups,\
+                   backup.secretName=rowlock-backup-certificate";
     old.apply("trial", &format!("cluster.id={CLUSTER},cluster.shards=1,{backups}"));
     old.start(BACKUP, "");
     FOUNDERS.iter().for_each(|(pod, zone)| old.start(pod, zone));

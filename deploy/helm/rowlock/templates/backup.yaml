@@ -56,7 +56,7 @@ spec:
       volumes:
         - {name: data, emptyDir: {}}
         - name: keys
-          secret: {secretName: {{ $backup.secretName | default .Values.rowctl.secretName | quote }}, defaultMode: 0440}
+          secret: {secretName: {{ quote $backup.secretName }}, defaultMode: 0440}
         - {name: tmp, emptyDir: {}}
         {{- range $volume, $claim := dict "backups" $backup.claimName "pictures" $pictures }}
         {{- if $claim }}

@@ -122,6 +122,26 @@
   {{- else if and .recipient (not (include "rowlock.recipients" $ | fromJsonArray)) -}}
     {{- $faults = append $faults "backup.recipient has no public key (age1…): use --set-file backup.recipient=backup.key.pub" -}}
   {{- end -}}
+  {{- if .enabled -}}
+    {{- /* Helm forgets a key that was given by a flag, and a location with encrypted data takes no other. */ -}}
+    {{- if not (or .recipient .unencrypted) -}}
+      {{- $faults = append $faults "backup.recipient is required: copy the public key from backup.key.pub into your values. For backups without encryption, set backup.unencrypted=true" -}}
+    {{- else if and .recipient .unencrypted -}}
+      {{- $faults = append $faults "backup has both a recipient and unencrypted=true: choose one" -}}
+    {{- end -}}
+    {{- if not .secretName -}}
+      {{- $faults = append $faults "backup.secretName is required: name a secret with the certificate from `rowctl cert issue operator backup --scope backup`" -}}
+    {{- else if eq .secretName $.Values.rowctl.secretName -}}
+      {{- $faults = append $faults "backup.secretName is that of rowctl, which gives the backup pod all rights of an operator: use the certificate from `rowctl cert issue operator backup --scope backup`" -}}
+    {{- end -}}
+    {{- if and $api.enabled .bucket -}}
+      {{- if and .bucketSecretName (eq .bucketSecretName $api.pictures.secretName) -}}
+        {{- $faults = append $faults "api.pictures.secretName is backup.bucketSecretName, so API servers could delete all backups: give them a key that reaches only the pictures" -}}
+      {{- else if and (not .bucketSecretName) .serviceAccountName (eq .serviceAccountName $api.serviceAccountName) -}}
+        {{- $faults = append $faults "api.serviceAccountName is backup.serviceAccountName, so API servers could delete all backups: give them an account that reaches only the pictures" -}}
+      {{- end -}}
+    {{- end -}}
+  {{- end -}}
 {{- end -}}
 
 {{- with $faults -}}
