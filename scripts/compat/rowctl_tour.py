@@ -58,6 +58,7 @@ user-cache-mib = 64
 
 [api]
 public-url = "https://tickets.example"
+trusted-proxies = ["10.0.0.9"]
 payment = "sandbox"
 pictures = "/srv/pictures"
 env = { AWS_REGION = "two" }

@@ -42,7 +42,7 @@ fn old_playground_keeps_its_version_until_it_is_finalised_with_all_nodes_up() {
     cluster.retry("status");
     cluster.run("upgrade finalize").exits(1).notes("add --yes");
     cluster.run("upgrade finalize --yes").exits(0).notes("There is no way back");
-    assert_eq!(formats(data), [4, 4, 4]);
+    assert_eq!(formats(data), [5, 5, 5]);
     assert_eq!(cluster.json("upgrade finalize")["stage"], "finalized");
     assert_eq!(cluster.json("status")["shards"][0]["cluster_version"], 5);
     assert_eq!(cluster.json("verify")["ok"], true);
