@@ -33,17 +33,17 @@ fn survey_with(nodes: [Reported; 2], api_servers: &[v1::ApiServer]) -> Survey {
 
 #[test]
 fn stage_and_obstacles_follow_from_the_nodes_reports() {
-    let (old, new) = (Some((0, 0, [0, 0])), Some((4, 1, [1, 1])));
-    let (previous, upgraded) = (Some((3, 3, [3, 3])), Some((4, 3, [3, 3])));
+    let (old, new) = (Some((0, 0, [0, 0])), Some((5, 1, [1, 1])));
+    let (previous, upgraded) = (Some((4, 4, [4, 4])), Some((5, 4, [4, 4])));
     for (nodes, stage, can_go_back, obstacle) in [
         ([old, old], Stage::Upgrading, true, "node 1 runs a program that supports only"),
         ([new, old], Stage::Upgrading, true, "node 2 runs a program that supports only"),
         ([new, None], Stage::Upgrading, false, "node 2 does not answer"),
         ([None, None], Stage::Unknown, false, "node 1 does not answer"),
         ([new, new], Stage::Ready, true, ""),
-        ([new, Some((4, 4, [1, 1]))], Stage::Finalizing, false, ""),
-        ([old, Some((4, 4, [4, 1]))], Stage::Finalizing, false, "node 1 runs a program"),
-        ([new, Some((4, 4, [4, 4]))], Stage::Finalized, false, ""),
+        ([new, Some((5, 5, [1, 1]))], Stage::Finalizing, false, ""),
+        ([old, Some((5, 5, [5, 1]))], Stage::Finalizing, false, "node 1 runs a program"),
+        ([new, Some((5, 5, [5, 5]))], Stage::Finalized, false, ""),
         ([upgraded, previous], Stage::Upgrading, true, "node 2 runs a program"),
         ([upgraded, upgraded], Stage::Ready, true, ""),
     ] {

@@ -34,12 +34,12 @@ async fn have_versions(cluster: &Cluster, expected: [u32; SHARDS as usize]) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn new_cluster_begins_at_the_newest_version_and_reports_it() {
     let cluster = Cluster::start(3);
-    have_versions(&cluster, [4; 4]).await;
-    assert_eq!(cluster.metric(1, "rowlock_cluster_version{", "shard=\"3\"").await, 4);
+    have_versions(&cluster, [5; 4]).await;
+    assert_eq!(cluster.metric(1, "rowlock_cluster_version{", "shard=\"3\"").await, 5);
     let commit = format!("commit=\"{}\"", rowlock_node::BUILD.commit);
     assert_eq!(cluster.metric(1, "rowlock_build_info", &commit).await, 1);
-    let refused = raise(&cluster, 0, 5).await.unwrap_err();
-    assert!(refused.message().contains("version 5 is needed"), "{refused}");
+    let refused = raise(&cluster, 0, 6).await.unwrap_err();
+    assert!(refused.message().contains("version 6 is needed"), "{refused}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -80,10 +80,10 @@ async fn version_is_raised_only_with_all_nodes_up_and_then_earlier_programs_are_
     let event = client.event_on_sale(40, 600_000).await;
     client.hold(event, &[1]).await;
     for shard in 0..SHARDS {
-        raise(&cluster, shard, 4).await.unwrap();
+        raise(&cluster, shard, 5).await.unwrap();
     }
-    have_versions(&cluster, [4; 4]).await;
-    let previous = v1::Hello { to_node: 4, cluster_version_max: 3, ..hello() };
+    have_versions(&cluster, [5; 4]).await;
+    let previous = v1::Hello { to_node: 4, cluster_version_max: 4, ..hello() };
     let refused = handshake(&cluster, previous).await.unwrap_err();
-    assert!(refused.message().contains("supports cluster version 3, and version 4"), "{refused}");
+    assert!(refused.message().contains("supports cluster version 4, and version 5"), "{refused}");
 }
