@@ -238,7 +238,9 @@ async fn admit(call: &Call, scan: DoorScan<'_>) -> Result<StaffTicket, Problem> 
         }
         Ok(booking) => Ok(StaffTicket { id, booking }),
         Err(error) => {
-            Err(explain_move(app, booking.id, Some(id.item().into()), error.into()).await)
+            // A door that could not read the code itself needs the id to remember the refusal.
+            let problem = explain_move(app, booking.id, Some(id.item().into()), error.into()).await;
+            Err(problem.with("ticketId", json!(id.to_string())))
         }
     }
 }

@@ -121,6 +121,7 @@ pub(super) const OTHER_MEMBERS: &[(&str, Type, &str)] = &[
     ("refundable", Decimal, "refund-too-much: the amount that is left."),
     ("scan", Integer, "The index of the scan that is wrong."),
     ("seat", Object(&["section", "row", "seatNumber"]), "The seat of a season card that was refused."),
+    ("ticketId", Text, "ticket-redeemed, ticket-void: the ticket that a scan stood for, if its order still has it."),
     ("ticketStatus", Text, "The status of a ticket that has no valid code."),
     ("tickets", Any, "The tickets to choose from, with `ticketId`, `seat`, `ticketType` and `status`. For an import, their number."),
     ("totalAmount", Decimal, "amount-mismatch: the booking's total."),

@@ -5,6 +5,7 @@
 // has answered, and counts once.
 // - After three seconds without an answer the phone decides. From then on it decides at once, until the server answers
 //   again.
+// - Each answer of the server is stored before its verdict shows, since the next scan of that ticket may be offline.
 // - An offline exit is sent with its time, and not at all if the server has rejected its admission. Otherwise it could end
 //   the admission of a visitor who is inside.
 
@@ -14,7 +15,7 @@ import * as words from "../shared/words.js";
 import * as api from "./api.js";
 import * as db from "./db.js";
 import { isSigned, looksLikeCard, parse } from "./code.js";
-import { refusalOf, wasOnEarlierDay } from "./verdict.js";
+import { correctionFor, refusalOf, wasOnEarlierDay } from "./verdict.js";
 
 /** Timeout for the server's answer, while a visitor waits. */
 const PATIENCE_MS = 3_000;
@@ -62,6 +63,11 @@ let subscribers = new Map();
  */
 let checks = new Map();
 let endedCards = new Map();
+/**
+ * What the server's answers have shown since the door list was read, by ticket id or by the hash of a card. Each has the
+ * fields of a row that differ, and the time from which they are `known`.
+ */
+let corrections = new Map();
 /** Time from which the door list knows every use that this phone knew then; 0: none. */
 let listFrom = 0;
 /** Numbers of scans whose request to the server is under way. */
@@ -121,6 +127,7 @@ export async function open(event, door) {
   subscribers = new Map(await db.get("settings", "subscribers"));
   const stored = await db.get("settings", "checks");
   keepChecks(stored?.eventId === event.id ? stored.rows : []);
+  corrections = new Map(await db.get("settings", `corrections ${event.id}`));
   db.keep();
   changed();
   look();
@@ -142,13 +149,25 @@ function keepChecks(rows) {
   endedCards = new Map(rows.filter((row) => row.cardHash).map((row) => [row.cardHash, row]));
 }
 
-const rowOf = (ticketId) => checks.get(ticketId) ?? list.get(ticketId);
+/** Returns all that this phone knows about a ticket's validity; nothing if it was sold after the list was read. */
+function rowOf(ticketId) {
+  const [row, correction] = [checks.get(ticketId) ?? list.get(ticketId), corrections.get(ticketId)];
+  return correction ? { ...row, ...correction } : row;
+}
+
+const storeCorrections = (eventId) => db.put("settings", [...corrections], `corrections ${eventId}`);
+
+async function correct(key, fields) {
+  corrections.set(key, { ...corrections.get(key), ...fields, known: Date.now() });
+  await storeCorrections(at.event.id);
+}
 
 /** Reads the keys and the door list, so that this phone can work offline. */
 export const prepare = () => (preparing ??= readAll().finally(() => (preparing = null)));
 
 async function readAll() {
   const { event } = at;
+  const began = Date.now();
   // The server's list lacks scans that it was not sent yet.
   const from = at.unsent === 0 && asking.size === 0 ? Date.now() : listFrom;
   keys = await api.call("GET", "/.well-known/ticket-keys.json");
@@ -168,7 +187,7 @@ async function readAll() {
   listFrom = from;
   at.listedAt = Date.now();
   const rows = [
-    ...tickets.map(({ ticketId, refusal, status, version, days }) => ({ ticketId, refusal, status, version, days })),
+    ...tickets.map(({ ticketId, refusal, status, version, days, redeemedAt, door }) => ({ ticketId, refusal, status, version, days, redeemedAt, door })),
     ...ended.map(({ ticketId, cardHash, refusal, cardReason }) => ({ ticketId, cardHash, refusal, cardReason })),
   ];
   keepChecks(rows);
@@ -178,6 +197,12 @@ async function readAll() {
   await db.put("settings", [...subscribers], "subscribers");
   await db.put("settings", { at: at.listedAt, from, takesTests, ticketTypes }, "listed");
   keepList(tickets);
+  if (at.event !== event) return;
+
+  // The list replaces earlier answers about its own tickets and cards. It lacks those whose sale was lost in a restore.
+  const isListed = (key) => checks.has(key) || oldBarcodes.has(key) || endedCards.has(key);
+  corrections = new Map([...corrections].filter(([key, { known }]) => known >= began || !isListed(key)));
+  await storeCorrections(event.id);
   changed();
 }
 
@@ -239,7 +264,7 @@ export async function admit(text, typed = false) {
   if (imported) {
     // A season card stands for its ticket's present code, and an old barcode for the first.
     const version = imported.cardHash ? imported.version : 0;
-    const verdict = await ask({ code: text.trim() }, { ...imported, eventId: at.event.id, version });
+    const verdict = await ask({ code: text.trim() }, { ...imported, eventId: at.event.id, version, shownCard: await cardHash(text) });
     return record({ ...verdict, name: verdict.name ?? imported.name, seat: verdict.seat ?? imported.seat });
   }
   const endedCard = await withEndedCard(text);
@@ -345,9 +370,12 @@ async function decide(scan, what, ticket) {
   try {
     if (!scan.asked) throw new api.Unanswered();
     const body = { ...what, door: scan.door, eventId: scan.eventId };
-    return await way.done(await api.call("POST", way.path, { body, id: scan.id, patience: PATIENCE_MS }), scan);
+    const answer = await api.call("POST", way.path, { body, id: scan.id, patience: PATIENCE_MS });
+    await noteValid(answer.ticketId, ticket);
+    return await way.done(answer, scan);
   } catch (error) {
     const isDecided = error instanceof api.Refused && error.status !== 401;
+    if (isAboutTicket(error)) await noteRefusal(scan, ticket, error.problem);
     if (isDecided && error.code === "ticket-replaced" && what.ticketVersion !== undefined) {
       prepare().catch(lose);
       return refused(t("This ticket got a new code or holder after the list was loaded. Search for the name again."));
@@ -365,6 +393,77 @@ async function decide(scan, what, ticket) {
   }
 }
 
+/** False if the server has refused the request or its sender, and not what the visitor has shown. */
+const isAboutTicket = (error) => error instanceof api.Refused && (error.status === 409 || error.code === "ticket-not-found" || Boolean(error.problem.tickets));
+
+/** Notes that the server has accepted a ticket, so that no older reason refuses the visitor when they come back. */
+async function noteValid(ticketId, shown) {
+  if (corrections.delete(shown?.shownCard)) await storeCorrections(at.event.id);
+
+  const row = rowOf(ticketId);
+  const version = Math.max(row?.version ?? 0, shown?.version ?? 0);
+  if (row?.refusal || version > (row?.version ?? 0)) await correct(ticketId, { refusal: undefined, status: undefined, version });
+}
+
+/** Notes a refusal of the server, so that this phone gives it too. `shown` is its own data about the ticket, if any. */
+async function noteRefusal(scan, shown, problem) {
+  if (scan.eventId !== at.event?.id) return;
+
+  // The reference of a booking with several tickets is answered with their states.
+  for (const { ticketId, status } of problem.tickets ?? []) {
+    if (status === "REDEEMED" && !entry(ticketId)) await noteUse(ticketId, new Date().toISOString());
+    const refusal = { VOID: "ticket-void", UNDER_REVIEW: "order-under-review" }[status];
+    if (refusal) await correct(ticketId, { refusal });
+  }
+  if (problem.tickets) return;
+
+  // A card can end while its ticket has a code that admits.
+  if (shown?.shownCard && (problem.cardReason || problem.code === "ticket-replaced")) {
+    await correct(shown.shownCard, { refusal: problem.code, cardReason: problem.cardReason });
+    if (problem.code === "ticket-replaced") return;
+  }
+
+  const ticketId = problem.ticketId ?? shown?.ticketId;
+  const correction = correctionFor(problem, shown?.version);
+  for (const id of ticketId ? [ticketId] : ticketsOf(scan.bookingReference)) {
+    if (problem.code === "ticket-redeemed") await noteUse(id, problem.redeemedAt, problem.door);
+    // The server may lack an admission that this phone has yet to send.
+    if (problem.code === "ticket-not-redeemed" && at.unsent === 0) await forgetUse(id, {});
+    const isKnownToBeOld = correction?.version <= rowOf(id)?.version;
+    if (correction && !isKnownToBeOld) await correct(id, correction);
+  }
+}
+
+/** Returns the ids of the listed tickets that a typed reference stands for. */
+function ticketsOf(reference) {
+  const isNamed = ({ bookingReference, seasonReference }) => [bookingReference, seasonReference].some((it) => it?.toLowerCase() === reference.toLowerCase());
+  return reference ? [...list.values()].filter(isNamed).map(({ ticketId }) => ticketId) : [];
+}
+
+/** Notes the admission that the server has for a ticket. It is in the server's counts already. */
+async function noteUse(ticketId, time, door) {
+  const own = used.get(ticketId);
+  // This phone's own admission can still be undone.
+  const scan = own?.door === door ? own?.scan : undefined;
+  await keepUse({ ticketId, at: time, door, scan });
+}
+
+async function keepUse(use) {
+  const one = { ...use, eventId: at.event.id, known: Date.now() };
+  used.set(use.ticketId, one);
+  await db.put("used", one);
+}
+
+/** Forgets a ticket's admission, also in the list, whose entry gets the `changes`. */
+async function forgetUse(ticketId, changes) {
+  used.delete(ticketId);
+  const listed = list.get(ticketId);
+  if (listed) Object.assign(listed, { redeemedAt: undefined, ...changes });
+  await db.remove("used", [at.event.id, ticketId]);
+  if (listed) await db.put("list", listed);
+  if (rowOf(ticketId)?.redeemedAt) await correct(ticketId, { redeemedAt: undefined });
+}
+
 const isDue = (scan) => !asking.has(scan.number) && !barred.has(scan.eventId);
 
 async function count() {
@@ -376,20 +475,14 @@ async function count() {
 /** Notes an admission, with the id of its `scan` if this phone made it. Returns true if the phone knows of no earlier one. */
 async function enter(ticketId, time, door, scan) {
   const isFirst = !used.has(ticketId) && !list.get(ticketId)?.came;
-  const one = { eventId: at.event.id, ticketId, at: time, door, scan, known: Date.now() };
-  used.set(ticketId, one);
-  await db.put("used", one);
+  await keepUse({ ticketId, at: time, door, scan });
   await addToCounts(isFirst ? 1 : 0, 1);
   return isFirst;
 }
 
 /** Notes the end of an admission. `hasLeft`: it was no mistake. `wasFirst`: it was, and the ticket had not come before. */
 async function exit(ticketId, { hasLeft = false, wasFirst = false }) {
-  used.delete(ticketId);
-  const listed = list.get(ticketId);
-  if (listed) Object.assign(listed, { redeemedAt: undefined, came: !wasFirst, leftAt: hasLeft ? new Date().toISOString() : listed.leftAt });
-  await db.remove("used", [at.event.id, ticketId]);
-  if (listed) await db.put("list", listed);
+  await forgetUse(ticketId, { came: !wasFirst, ...(hasLeft && { leftAt: new Date().toISOString() }) });
   await addToCounts(wasFirst ? -1 : 0, -1);
 }
 
@@ -399,12 +492,18 @@ function entry(ticketId) {
   const own = used.get(ticketId);
   // The visitor may have left, or come in, by another door since.
   const isOld = listed && own?.known < listFrom;
-  const last = own && !isOld ? own : listed?.redeemedAt && { at: listed.redeemedAt, door: listed.door };
-  return last && wasOnEarlierDay(last.at, rowOf(ticketId), Date.now()) ? undefined : last;
+  // The row still has the list's admission when the names have been removed from this phone.
+  const row = rowOf(ticketId);
+  const { redeemedAt, door } = listed ?? row ?? {};
+  const last = own && !isOld ? own : redeemedAt && { at: redeemedAt, door };
+  return last && wasOnEarlierDay(last.at, row, Date.now()) ? undefined : last;
 }
 
 /** Returns this phone's verdict on a ticket whose signature is valid. */
 function judge(ticket) {
+  const card = corrections.get(ticket.shownCard);
+  if (card) return refusedCard(card);
+
   const row = rowOf(ticket.ticketId);
   const refusal = refusalOf(ticket, row, { eventId: at.event.id, takesTests, now: Date.now() });
   if (refusal) return refusedFor(refusal, row);
@@ -558,12 +657,23 @@ function send() {
   return navigator.locks ? navigator.locks.request("rowlock-door", act) : act();
 }
 
+/** The error codes for which the statuses of rejected uploads stand. */
+const REFUSALS = { CONFLICT: "ticket-redeemed", VOID: "ticket-void", REPLACED: "ticket-replaced" };
+
+/** Returns this phone's data about the ticket of a stored scan. */
+async function shownIn({ code, ticketId, ticketVersion }) {
+  if (!code) return { ticketId, version: ticketVersion };
+  return parse(code) ?? { ticketId: (await withOldBarcode(code))?.ticketId, shownCard: await cardHash(code) };
+}
+
 async function sendCodes(codes) {
   const scans = codes.map((scan) => ({ scanId: scan.id, code: scan.code, door: scan.door, scannedAt: scan.at }));
   const { results } = await api.call("POST", `/events/${codes[0].eventId}/scans`, { body: { scans } });
   for (const [place, result] of results.entries()) {
     if (result.status === "ADMITTED" || result.status === "REPEATED") continue;
-    await reject(codes[place], { status: result.status, time: result.redeemedAt, door: result.door });
+    const { status, ticketId, redeemedAt, door } = result;
+    await reject(codes[place], { status, time: redeemedAt, door });
+    await noteRefusal(codes[place], await shownIn(codes[place]), { code: REFUSALS[status] ?? "ticket-not-found", ticketId, redeemedAt, door });
   }
 }
 
@@ -585,9 +695,10 @@ async function sendOne(scan) {
   } catch (error) {
     if (!isRejected(error, eventId)) throw error;
     if (error.code === "ticket-not-redeemed") return;
-    const status = { "ticket-redeemed": "CONFLICT", "ticket-void": "VOID", "ticket-replaced": "REPLACED" }[error.code] ?? "REFUSED";
+    const status = Object.keys(REFUSALS).find((name) => REFUSALS[name] === error.code) ?? "REFUSED";
     const { redeemedAt, door: first } = error.problem;
     await reject(scan, { status, time: redeemedAt, door: first, why: error.message });
+    if (isAboutTicket(error)) await noteRefusal(scan, await shownIn(scan), error.problem);
   }
 }
 
@@ -656,5 +767,5 @@ export function find(text, most = 30) {
     (typed.every((word) => words.begins(person, word) || words.begins(seat, word)) ? best : others).push(ticket);
     if (best.length >= most) break;
   }
-  return [...best, ...others].slice(0, most).map((ticket) => ({ ...ticket, used: entry(ticket.ticketId) }));
+  return [...best, ...others].slice(0, most).map((ticket) => ({ ...ticket, ...corrections.get(ticket.ticketId), used: entry(ticket.ticketId) }));
 }

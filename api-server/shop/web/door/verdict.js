@@ -35,6 +35,25 @@ export function refusalOf(code, row, door) {
   return undefined;
 }
 
+/** Stands for the unknown end of a day. */
+const NEVER = "9999-12-31T00:00:00Z";
+
+/**
+ * Returns what a row lacks for `refusalOf` to refuse a code that the server has just refused; nothing if the refusal is
+ * about a use, or not about the ticket.
+ *
+ * @param {{ code: string, validFrom?: string }} problem
+ * @param {number | undefined} version That of the code, if it is known.
+ * @returns {Row | undefined}
+ */
+export function correctionFor({ code, validFrom }, version) {
+  if (["ticket-redeemed", "ticket-not-redeemed", "ticket-of-another-event"].includes(code)) return undefined;
+  // The ticket's next code and its own day still admit.
+  if (code === "ticket-replaced") return version === undefined ? undefined : { version: version + 1 };
+  if (code === "ticket-not-today") return { days: validFrom ? [{ from: validFrom, until: NEVER }] : [] };
+  return { refusal: code };
+}
+
 /**
  * Returns true if an admission no longer counts, because the ticket has a new day.
  *

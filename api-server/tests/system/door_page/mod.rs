@@ -1,5 +1,6 @@
 //! The door's page in a real browser: a camera that sees tickets, and a network that is lost.
 
+mod answers;
 mod uploads;
 mod verdicts;
 
@@ -128,6 +129,42 @@ async fn p7_a_door_scans_goes_offline_and_sends_later() {
     check!(server.until_as(&path, "door", |reply| reply.at("/admitted") == 2).await
         => .doors == [{"door": "North", "admitted": 2, "inside": 2}]);
     phone.see("2 of 2 are in").await;
+}
+
+#[tokio::test]
+async fn p7_offline_door_refuses_what_the_server_has_refused_also_after_a_reload() {
+    let (server, event) = Server::with_event().await;
+    let paid = server.buy(&event, "alice").await;
+    let network = Network::to(&server.serve().await).await;
+    let mut phone = Browser::start(Screen::Phone).await;
+    open_door(&mut phone, &server, &network.url, &event).await;
+    phone.click("Start scanning").await;
+    phone.see("0 of 2 are in").await;
+
+    // The phone's list has both tickets as valid.
+    let [used, refunded] = [0, 1].map(|place| paid.text_at(&format!("/tickets/{place}/code")));
+    let south = json!({"code": used, "door": "South", "eventId": event});
+    http!(server, "door" POST "/tickets/redeem" with south => 200);
+    http!(server, "door" POST "/tickets/redeem" with south => 409, .ticketId == paid.at("/tickets/0/ticketId"));
+    http!(server, "organiser" POST "/bookings/{paid}/refund" {"places": [1], "reason": "ill"} => 200);
+
+    let scan_both = async |phone: &mut Browser| {
+        for (code, verdict) in [(used, "Already in"), (refunded, "Not valid")] {
+            phone.type_keys(&format!("{code}\r")).await;
+            phone.see(verdict).await;
+            phone.click("Next").await;
+        }
+    };
+    scan_both(&mut phone).await;
+
+    network.works.send_replace(false);
+    phone.run("dispatchEvent(new Event('offline'))").await;
+    scan_both(&mut phone).await;
+
+    phone.run("document.body.replaceChildren(); location.reload()").await;
+    phone.see("are in").await;
+    phone.run("dispatchEvent(new Event('offline'))").await;
+    scan_both(&mut phone).await;
 }
 
 #[tokio::test]
