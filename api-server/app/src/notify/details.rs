@@ -4,6 +4,7 @@ use api_base::time;
 use api_domain::movements;
 use api_domain::moves::{RefundKind, moved_from};
 use api_domain::owner::{Owner, StoredOrder, buyer_email};
+use api_domain::purchase::has_links;
 use api_domain::ticket::{Action, Ticket};
 use rowlock_client::Error;
 use rowlock_client::types::{BookingReference, BookingState, Event, EventState, UserId};
@@ -26,7 +27,7 @@ pub struct Details {
     pub(super) other_dates: Vec<Event>,
     /// The further users of a friend who has several tickets.
     pub(super) other_users: Vec<UserId>,
-    /// Says whether the buyer of a cancelled date keeps valid access to the coming dates.
+    /// Says whether the buyer of a cancelled or refunded date keeps valid access to the coming dates.
     pub(super) kept: Option<Kept>,
     /// The places that transfers could not give new codes, because their visitors have stepped out.
     pub(super) stepped_out: Vec<u32>,
@@ -76,6 +77,12 @@ impl Details {
             && let Some(new) = refund.counterpart(ledger)
         {
             details.moved_to = other_order(app, (order, event), new, to).await?;
+        } else if trigger.refund(order).is_some()
+            && order.state == BookingState::Refunded
+            && has_links(order, ledger)
+        {
+            // Other dates may have been refunded with this one, so nothing is said of dates that can't be read.
+            details.kept = Box::pin(kept(app, order)).await.unwrap_or(None);
         }
         Ok(details)
     }

@@ -3,8 +3,6 @@
 //! The page of a season ticket's first date stands for the whole purchase, and begins with the cards. Every other page
 //! begins with the tickets of its own date.
 
-use std::time::Duration;
-
 use api_app::app::App;
 use api_app::events::refund_rule;
 use api_app::identity::caller::Caller;
@@ -13,12 +11,14 @@ use api_app::money::receipts::{Subject, subjects};
 use api_app::seasons::cards::SeasonCards;
 use api_app::tickets::printed::Printer;
 use api_app::tickets::{friends, transfer_rule};
-use api_base::i18n::t;
+use api_base::i18n::{many, t};
 use api_base::problem::Problem;
+use api_domain::movements;
 use api_domain::order::Order;
 use api_domain::owner::buyer_email;
 use api_domain::ticket::Action;
 use axum::response::Response;
+use futures_util::future::join;
 use maud::{Markup, html};
 use rowlock_client::types::{BookingState, Event, EventState};
 use tokio::time::timeout;
@@ -26,25 +26,20 @@ use tokio::time::timeout;
 use crate::layout::order_summary::{self, Covers};
 use crate::layout::template::{self, Notice};
 use crate::orders::dates::OrderDates;
-use crate::orders::history::History;
+use crate::orders::history::{History, OTHER_DATES_TIME_MAX};
 use crate::orders::season_cards;
 use crate::orders::ticket_cards::{self, Card, Tickets};
 use crate::session::visitor::Visitor;
 
 /// Time for which a purchase or a refund is announced above the tickets. Later the page is opened for its codes.
 const NEWS_MS: u64 = 5 * 60 * 1_000;
-const OTHER_DATES_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// The parts of a page that are about its own booking. Those that don't apply are empty.
 #[derive(Default)]
 struct Parts {
-    /// The purchase or the refund of a moment ago.
-    news: Markup,
     /// The tickets, or the reason why there are none.
     tickets: Markup,
     directions: Markup,
-    /// Earlier refunds and moves.
-    history: Markup,
     sent_to: Markup,
     bill: Markup,
     receipts: Markup,
@@ -59,9 +54,10 @@ pub(crate) async fn render(
     (order, event): (&Order, Event),
     notice: Option<&Notice>,
 ) -> Result<Response, Problem> {
-    // The tickets must show even if another date's shard does not answer.
     let dates = Box::pin(OrderDates::read(app, (visitor, caller), order));
-    let dates = timeout(OTHER_DATES_TIME_MAX, dates).await.ok().flatten();
+    let history = Box::pin(History::read(app, caller, (order, &event)));
+    let (dates, history) = join(timeout(OTHER_DATES_TIME_MAX, dates), history).await;
+    let (dates, history) = (dates.ok().flatten(), history?);
     let covers = if dates.is_some() { Covers::OneDate } else { Covers::WholeOrder };
 
     let name = event.spec.name.clone();
@@ -73,11 +69,12 @@ pub(crate) async fn render(
         let parts = Box::pin(confirmed(app, visitor, caller, order, &printer, covers)).await?;
         (t!("Your tickets"), parts)
     } else {
-        let history = Box::pin(History::read(app, caller, order)).await?;
         refunded(app, order, &event, &history)
     };
 
-    let page = OrderPage { app, visitor, caller, order, parts, has_statement };
+    let changed_ms = order.confirmed_ms.max(history.changed_ms.unwrap_or(0));
+    let is_news = !order.context.now().has_reached(changed_ms.saturating_add(NEWS_MS));
+    let page = OrderPage { app, visitor, caller, order, parts, history, is_news, has_statement };
     let subscription = dates.as_ref().and_then(|it| Some((it, it.as_subscription()?)));
     let content = if let Some((dates, season)) = subscription {
         title = t!("Your season ticket");
@@ -97,14 +94,28 @@ struct OrderPage<'a> {
     caller: &'a Caller,
     order: &'a Order,
     parts: Parts,
+    history: History,
+    /// True if the purchase or its latest refund was a moment ago.
+    is_news: bool,
     has_statement: bool,
 }
 
 impl OrderPage<'_> {
+    /// Thanks the buyer for an order of a moment ago.
+    fn thanks(&self) -> Markup {
+        let order = self.order;
+        let is_new = !order.context.now().has_reached(order.confirmed_ms.saturating_add(NEWS_MS));
+        html! {
+            @if is_new && order.extras.refunds.is_empty() {
+                p.notice role="status" { (t!("Thank you. Your order is confirmed.")) }
+            }
+        }
+    }
+
     fn of_season(&self, dates: &OrderDates, season: &SeasonCards) -> Markup {
-        let Self { visitor, caller, order, parts, .. } = self;
+        let Self { visitor, caller, order, parts, history, .. } = self;
         let first_date = html! {
-            (parts.history)
+            @if !self.is_news { (history.moves) }
             (parts.tickets)
             (parts.bill)
             (parts.receipts)
@@ -112,14 +123,14 @@ impl OrderPage<'_> {
             (parts.returns)
         };
         let cancelled = dates.render_cancelled(&order.currency);
-        // Without a refund the news is only the thanks for the order, which would jar beside a cancellation.
-        let has_news = cancelled.is_none() || !order.extras.refunds.is_empty();
         html! {
             div.paid.subscription {
                 div.stack {
                     h1 { (season.ticket.name()) }
-                    @if let Some(cancelled) = cancelled { (cancelled) }
-                    @if has_news { (parts.news) }
+                    @if let Some(cancelled) = &cancelled { (cancelled) }
+                    // The thanks for the order would jar beside a cancellation.
+                    @if cancelled.is_none() { (self.thanks()) }
+                    @if self.is_news { (history.moves) (history.refunds) }
                     (dates.render_next())
                     (season_cards::render(self.app, (*visitor, *caller), order, season))
                 }
@@ -127,6 +138,7 @@ impl OrderPage<'_> {
                     (dates.render_list(Some(&first_date)))
                     section.card.stack {
                         h2 { (t!("Order {0}", order.id.reference())) }
+                        @if !self.is_news { (history.refunds) }
                         (parts.sent_to)
                         (dates.render_bill(&order.currency))
                         (self.statement_link())
@@ -138,13 +150,14 @@ impl OrderPage<'_> {
     }
 
     fn with_tickets(&self, dates: Option<&OrderDates>) -> Markup {
-        let Self { order, parts, .. } = self;
+        let Self { order, parts, history, .. } = self;
         html! {
             (self.folded_cards(dates))
             div.paid {
                 div.stack {
                     h1 { (t!("Your tickets")) }
-                    (parts.news)
+                    (self.thanks())
+                    @if self.is_news { (history.moves) (history.refunds) }
                     (parts.tickets)
                 }
                 div.stack {
@@ -152,7 +165,7 @@ impl OrderPage<'_> {
                     (parts.directions)
                     section.card.stack {
                         h2 { (t!("Order {0}", order.id.reference())) }
-                        (parts.history)
+                        @if !self.is_news { (history.moves) (history.refunds) }
                         (parts.sent_to)
                         @if let Some(dates) = dates {
                             (dates.render_bill(&order.currency))
@@ -172,7 +185,8 @@ impl OrderPage<'_> {
 
     fn without_tickets(&self, event_name: &str, dates: Option<&OrderDates>) -> Markup {
         let content = html! {
-            (self.parts.history)
+            (self.history.moves)
+            (self.history.refunds)
             (self.parts.tickets)
             (self.parts.receipts)
             (self.statement_link())
@@ -239,23 +253,12 @@ async fn confirmed(
     let actions = |card: &Card<'_>| ticket_cards::transfer_action(visitor, card);
     let has_codes = cards.iter().any(|card| card.code.is_some());
     let is_desk = caller.order.is_some() && order.owner.is_changed_at_desk(order);
-    let history = Box::pin(History::read(app, caller, order)).await?;
     let can_return = order.tickets().any(|it| it.allows(Action::Return));
     let path = format!("/bookings/{}", booking.id);
     let tickets = Tickets { app, printer, cards: &cards, path: &path };
-    let changed_ms =
-        booking.extras.refunds.iter().map(|it| it.decided_ms).fold(booking.confirmed_ms, u64::max);
-    let is_news = !order.context.now().has_reached(changed_ms.saturating_add(NEWS_MS));
     Ok(Parts {
-        news: html! {
-            @if is_news && booking.extras.refunds.is_empty() {
-                p.notice role="status" { (t!("Thank you. Your order is confirmed.")) }
-            }
-            @if is_news { (history.notice) }
-        },
         tickets: tickets.render(visitor, actions),
         directions: tickets.directions(),
-        history: html! { @if !is_news { (history.notice) } },
         sent_to: html! {
             @if let Some(email) = buyer_email(booking).filter(|_| has_codes) {
                 p.small.soft { (t!("We have also sent your tickets to {0}.", email)) }
@@ -279,17 +282,29 @@ async fn confirmed(
 /// Returns the title and the parts for an order that has no tickets any more.
 fn refunded(app: &App, booking: &Order, event: &Event, history: &History) -> (&'static str, Parts) {
     let is_cancelled = event.state == EventState::Cancelled;
+    let is_owed = movements::refunds(booking).any(|refund| refund.is_owed());
+    // The order may have other dates, whose tickets still work.
+    let is_whole = history.is_last_with_tickets;
     let (title, text) = if booking.state == BookingState::RefundDue {
         (t!("Refunded"), t!("Your payment arrived too late, and will be refunded."))
-    } else if history.ends_with_move {
+    } else if history.ends_with_move && is_whole {
         (t!("Moved"), t!("The tickets of this order were replaced, and no longer work."))
+    } else if history.ends_with_move {
+        (t!("Moved"), t!("The tickets for this date were replaced, and no longer work."))
+    } else if is_cancelled && is_owed {
+        (t!("Cancelled"), t!("This event was cancelled, and its tickets no longer work."))
     } else if is_cancelled {
         (t!("Cancelled"), t!("This event was cancelled, and your tickets were refunded."))
-    } else {
+    } else if is_whole {
         (t!("Refunded"), t!("All tickets of this order were returned, and no longer work."))
+    } else {
+        (t!("Refunded"), t!("The tickets for this date were returned, and no longer work."))
     };
     let tickets = html! {
         p { (text) }
+        @if history.valid_dates > 0 {
+            p { (many!(history.valid_dates, "The tickets for {0} other date stay valid.", "The tickets for {0} other dates stay valid.")) }
+        }
         @if !is_cancelled {
             a.button href={ "/events/" (event.id) } { (t!("Back to the event")) }
         } @else if booking.state == BookingState::Refunded {
@@ -297,7 +312,7 @@ fn refunded(app: &App, booking: &Order, event: &Event, history: &History) -> (&'
         }
     };
     let receipts = receipt_links(app, booking, event);
-    (title, Parts { history: history.notice.clone(), tickets, receipts, ..Parts::default() })
+    (title, Parts { tickets, receipts, ..Parts::default() })
 }
 
 /// Links to the receipt and the credit notes, if there are any.

@@ -132,13 +132,10 @@ impl History<'_> {
         );
         let refunds = [" was refunded to you", " will be refunded to you"]
             .map(|it| sum_before(&page.text, it));
-        let paid = order.refunded - order.owed - order.credited;
-        assert_eq!(
-            refunds,
-            [paid, order.owed],
-            "paid and owed refunds on the page of {}",
-            order.id
-        );
+        // The orders of a history are one purchase, and each of their pages states the refunds of all.
+        let paid: i64 = self.orders.iter().map(|it| it.refunded - it.owed - it.credited).sum();
+        let owed: i64 = self.orders.iter().map(|it| it.owed).sum();
+        assert_eq!(refunds, [paid, owed], "paid and owed refunds on the page of {}", order.id);
         let is_moved = self.orders.iter().any(|it| it.moved_from == Some(at));
         assert_eq!(
             page.text.to_lowercase().contains("moved to"),

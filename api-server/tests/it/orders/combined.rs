@@ -387,6 +387,23 @@ async fn part_that_is_moved_or_exchanged_still_refunds_to_the_card() {
 }
 
 #[tokio::test]
+async fn pages_state_the_refund_of_all_dates_also_of_one_that_was_moved() {
+    let cart = Cart::sold().await;
+    let (server, other) = (&cart.server, cart.server.event().await);
+    let new = http!(server, "organiser" POST "/events/{other}/bookings" {"seatIds": server.seats(&other).await[..2]} => 201);
+    http!(server, "organiser" POST ("/bookings/{}/move", cart.holds[1]) {"toBookingId": new.id(), "carryPayment": true} => 200);
+    let token = server.token_of("alice");
+    let cookie = format!("__Host-rowlock_session={token}; rowlock_session={token}");
+    let open = async |date: usize| http!(server, anyone GET root ("/bookings/{}", cart.holds[date]) ["cookie": cookie] => 200);
+    check!(open(1).await => has ["The tickets for this date were replaced", "2 other dates stay valid"]);
+
+    http!(server, "organiser" POST ("/bookings/{}/refund", cart.holds[0]) {"dates": "remaining", "reason": "ill"} => 200);
+    for date in 0..3 {
+        check!(open(date).await => has "$480.00 was refunded to you.");
+    }
+}
+
+#[tokio::test]
 async fn chargeback_is_spread_over_all_dates_and_its_reversal_too() {
     let cart = Cart::sold().await;
     let path = format!("/bookings/{}/chargebacks", cart.holds[1]);

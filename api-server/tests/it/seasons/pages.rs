@@ -32,6 +32,13 @@ impl<'a> Guest<'a> {
     }
 }
 
+/// Returns a booking's page, as Alice sees it.
+async fn page_of(server: &Server, booking: &str) -> Reply {
+    let token = server.token_of("alice");
+    let cookie = format!("__Host-rowlock_session={token}; rowlock_session={token}");
+    http!(server, anyone GET root "/bookings/{booking}" ["cookie": cookie] => 200)
+}
+
 /// Returns the line that an order's page marks as the next date.
 fn next_line(page: &Reply) -> &str {
     let rest = page.text.split_once("id=\"next-date\"").unwrap().1;
@@ -110,6 +117,57 @@ async fn subscribers_bill_has_the_price_paid_and_each_refund() {
 
     http!(server, "organiser" POST "/bookings/{third}/refund" {"reason": "ill"} => 200);
     check!(guest.order().await => has ["-$5.00", "-$33.33", "Total for 2 dates", "$61.67"]);
+}
+
+#[tokio::test]
+async fn page_of_each_date_states_the_refund_of_all_remaining_dates() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let alice = Subscriber::new(&season, &[0]).await;
+    http!(server, "organiser" POST ("/bookings/{}/refund", alice.booking(0)) {"dates": "remaining", "reason": "ill"} => 200);
+
+    for date in 0..3 {
+        check!(page_of(server, alice.booking(date)).await
+            => has ["$100.00 was refunded to you.", "All tickets of this order were returned"],
+               text counts {" refunded to you": 1}, lacks "stay valid");
+    }
+}
+
+#[tokio::test]
+async fn page_and_email_of_a_refunded_date_say_that_the_others_stay_valid() {
+    for date in [0, 1] {
+        let server = &Server::new();
+        let season = Season::open(server).await;
+        let alice = Subscriber::new(&season, &[0]).await;
+        alice.refund(date).await;
+
+        check!(page_of(server, alice.booking(date)).await
+            => has ["The tickets for this date were returned", "The tickets for 2 other dates stay valid."],
+               lacks "All tickets of this order");
+
+        server.send_emails().await;
+        let emails = server.emails().into_iter().map(|it| api_testing::mime::Part::parse(&it));
+        let refunds =
+            Vec::from_iter(emails.filter(|it| it.header("Subject").starts_with("Your refund")));
+        assert!(!refunds.is_empty());
+        for email in refunds {
+            let text = Vec::from_iter(email.text("text/plain").split_whitespace()).join(" ");
+            assert!(text.contains("Your season card stays valid for the other dates."), "{text}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn page_tells_refunds_that_are_paid_from_those_that_are_owed() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let alice = Subscriber::new(&season, &[0]).await;
+    alice.refund(1).await;
+    season.cancel(2).await;
+
+    check!(page_of(server, alice.booking(2)).await
+        => has ["$33.33 was refunded to you.", "$33.33 will be refunded to you.", "1 other date stay valid"],
+           lacks "your tickets were refunded");
 }
 
 #[tokio::test]

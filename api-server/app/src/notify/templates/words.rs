@@ -67,7 +67,7 @@ impl Notification<'_> {
         let (heading, intro) = match self.trigger {
             Trigger::Sold | Trigger::Resent { .. } => {
                 let intro = match &self.details.moved_from {
-                    _ if !has_tickets => t!("You hold no valid tickets of this order.").to_owned(),
+                    _ if !has_tickets => self.no_tickets_sentence().to_owned(),
                     Some(old) => t!(
                         "Your tickets have been moved from {0} to {1}. Here are the new ones.",
                         date_of(&old.event),
@@ -101,16 +101,7 @@ impl Notification<'_> {
                 if !self.is_buyer() && !money.is_empty() {
                     t!("The buyer gets the refund.").clone_into(&mut money);
                 }
-                let others = match self.details.kept {
-                    Some(Kept::SeasonCard) => {
-                        t!("Your season card stays valid for the other dates.")
-                    }
-                    Some(Kept::Tickets) => {
-                        t!("This does not affect your tickets or cards for other dates.")
-                    }
-                    None => "",
-                };
-                (t!("Cancelled"), paragraph(&[cancelled, &money, others]))
+                (t!("Cancelled"), paragraph(&[cancelled, &money, self.other_dates_sentence()]))
             }
             Trigger::Refunded { .. } | Trigger::PaidBack { .. } => {
                 return self
@@ -118,7 +109,7 @@ impl Notification<'_> {
                     .map_or_else(|| self.refund_words(), |it| self.move_words(it));
             }
             Trigger::Changed(change) if change.place().is_none() && !has_tickets => {
-                (change.words().0, t!("You hold no valid tickets of this order.").to_owned())
+                (change.words().0, self.no_tickets_sentence().to_owned())
             }
             Trigger::Changed(_) if self.refunded_places().len() > 1 => words_for_refunded_tickets(),
             Trigger::Changed(change) => change.words(),
@@ -153,6 +144,26 @@ impl Notification<'_> {
             ),
         };
         Words { heading, subject: format!("{heading}: {}", event.spec.name), intro }
+    }
+
+    /// An order may have other dates, for which the recipient does hold tickets.
+    fn no_tickets_sentence(&self) -> &'static str {
+        if has_links(self.booking, self.ledger) {
+            t!("You hold no valid tickets for this date.")
+        } else {
+            t!("You hold no valid tickets of this order.")
+        }
+    }
+
+    /// Tells the buyer of a date that has ended that their other dates have not; empty if they have none.
+    fn other_dates_sentence(&self) -> &'static str {
+        match self.details.kept {
+            Some(Kept::SeasonCard) => t!("Your season card stays valid for the other dates."),
+            Some(Kept::Tickets) => {
+                t!("This does not affect your tickets or cards for other dates.")
+            }
+            None => "",
+        }
     }
 
     /// Says which of the listed tickets admit on a new date.
@@ -260,8 +271,9 @@ impl Notification<'_> {
         }
         if money.is_empty() {
             let intro = t!("Tickets of this order have been returned. There is nothing to refund.");
+            let intro = paragraph(&[intro, self.other_dates_sentence()]);
             let subject = t!("Your return for {0}", name);
-            return Words { heading: t!("Your return"), subject, intro: intro.to_owned() };
+            return Words { heading: t!("Your return"), subject, intro };
         }
         let subject = match refund.filter(|_| matches!(self.trigger, Trigger::PaidBack { .. })) {
             Some(paid) if paid.is_at_desk() => t!("Your refund for {0} has been paid", name),
@@ -272,7 +284,7 @@ impl Notification<'_> {
         Words {
             heading: t!("Your refund"),
             subject,
-            intro: paragraph(&[&moved.unwrap_or_default(), &money]),
+            intro: paragraph(&[&moved.unwrap_or_default(), &money, self.other_dates_sentence()]),
         }
     }
 }
