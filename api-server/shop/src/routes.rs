@@ -18,7 +18,7 @@ use serde_json::Value;
 
 use crate::account::{email_links, identities, invitation, personal_data, sign_in};
 use crate::browse::{dates, embed, event, events, hall, hold, renewal, season};
-use crate::checkout::three_d_secure;
+use crate::checkout::{hold_again, promotion, three_d_secure};
 use crate::layout::organiser::{self, DeskUser};
 use crate::layout::{language, message};
 use crate::orders::extractors::{OrderOwner, OwnerForm};
@@ -157,11 +157,13 @@ fn actions() -> Vec<Route> {
         POST "/events/{eventId}/waitlist/accept" => waitlist::accept: CustomerForm, NoKeys, KiB(64), Unkeyed,
             session: Cached;
         POST "/bookings/{bookingId}/extend" => booking::extend: OwnerForm, NoKeys, KiB(64), Unkeyed;
+        POST "/bookings/{bookingId}/hold-again" => hold_again::submit: OwnerForm, NoKeys, KiB(64), Nonce("POST /bookings"),
+            rate_limit: Guests;
         POST "/bookings/{bookingId}/pay" => payment::pay: PayerForm, NoKeys, KiB(64),
             Nonce("POST /bookings/{bookingId}/payment"), is_essential: true;
         POST "/bookings/{bookingId}/buyer" => booking::set_buyer: OwnerForm, NoKeys, KiB(64), Unkeyed;
         POST "/bookings/{bookingId}/address" => booking::set_buyer: OwnerForm, NoKeys, KiB(64), Unkeyed;
-        POST "/bookings/{bookingId}/promotion" => booking::set_promotion: OwnerForm, NoKeys, KiB(64), Unkeyed,
+        POST "/bookings/{bookingId}/promotion" => promotion::submit: OwnerForm, NoKeys, KiB(64), Unkeyed,
             rate_limit: Guests;
         POST "/bookings/{bookingId}/ticket-types" => booking::set_ticket_types: OwnerForm, NoKeys, KiB(64), Unkeyed;
         POST "/bookings/{bookingId}/renewal/hold" => renewal::submit: OwnerForm, NoKeys, KiB(64), Unkeyed;

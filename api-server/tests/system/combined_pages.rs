@@ -46,6 +46,48 @@ async fn guest_adds_a_date_and_pays_once() {
 }
 
 #[tokio::test]
+async fn guest_has_one_code_for_two_dates_and_gets_both_again_after_they_expire() {
+    let server = server();
+    let dates = two_dates(&server).await;
+    let url = server.serve().await;
+    let mut phone = Browser::start(Screen::Phone).await;
+    for date in &dates {
+        http!(server, "organiser" POST "/events/{date}/promotions" {"code": "TENTH", "percent": 10} => 201);
+        phone.open(&format!("{url}/events/{date}?seats=0.1")).await;
+        phone.click("Go to checkout").await;
+        phone.see("Where should we send").await;
+        server.cluster.advance(240_000);
+    }
+    phone.fill("Email", "bea@example.org").await;
+    phone.click("Do you have a promotion code?").await;
+    phone.fill("Promotion code", "tenth").await;
+    phone.click("Pay $160.00").await;
+    phone.see("because your code is not applied").await;
+    phone.check("code-not-applied").await;
+    phone.click("Apply").await;
+    phone.see("Pay $144.00").await;
+    phone.check("two-dates-with-code").await;
+
+    for (ms, words, picture) in [
+        (180_000, "Your reservation for 1 date has expired", "one-date-expired"),
+        (240_000, "You haven't been charged.", "two-dates-expired"),
+    ] {
+        server.cluster.advance(ms);
+        server.venue().await;
+        phone.run("document.body.replaceChildren(); location.reload()").await;
+        phone.see(words).await;
+        phone.check(picture).await;
+    }
+    phone.click("Reserve these seats again").await;
+    phone.see("Pay $144.00").await;
+
+    // Enter in a field of the payment pays.
+    phone.fill("Email", "bea@example.org").await;
+    phone.type_keys("\r").await;
+    phone.see("Dates of this order").await;
+}
+
+#[tokio::test]
 async fn clerk_sells_two_dates_for_one_sum() {
     let server = server();
     let dates = two_dates(&server).await;

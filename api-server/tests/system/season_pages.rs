@@ -224,10 +224,16 @@ async fn renewal_is_changed_by_the_desk_and_by_its_subscriber() {
     phone.see("instead of BALCONY · row A · seat 1").await;
     let bill = phone.run("document.querySelector('#order .bill').innerText").await;
     assert!(!bill.as_str().unwrap().contains("FLOOR"), "{bill}");
+    let charges = server.ledger_lines("succeed");
     phone.click("Renew fewer seats").await;
     phone.run("document.querySelector('[name=drop]').click()").await;
     phone.see("New total: $180.00").await;
     phone.check("renewal-fewer").await;
+    phone.click("Pay $").await;
+    phone.see("because you have ticked seats").await;
+    phone.see("New total: $180.00").await;
+    phone.check("renewal-fewer-asked").await;
+    assert_eq!(server.ledger_lines("succeed"), charges);
     phone.click("Give up the ticked seats").await;
     phone.see("Pay $180.00").await;
     phone.see("You have given up the others.").await;

@@ -49,26 +49,28 @@ impl Tabs {
         self.page.run(script).await.as_str().expect(script).to_owned()
     }
 
-    /// Fills in and sends the form whose action ends like `route`.
+    /// Fills in and sends the form whose action, or that of one of its buttons, ends like `route`.
     async fn send(&mut self, route: &str, fields: &str) {
         let pattern: Vec<_> =
             route.split('/').map(|it| if it.starts_with('{') { "[^/]+" } else { it }).collect();
         let script = format!(
-            "((form) => {{
+            "((sender) => {{
+                const button = sender?.matches('button') ? sender : null;
+                const form = button?.form ?? sender;
                 if (!form || form.querySelector('button.main:disabled')) return null;
                 for (const [name, value] of new URLSearchParams('{fields}')) {{
-                    const choice = form.querySelector(`:is([type=radio], [type=checkbox])[name=${{name}}][value='${{value}}']`);
+                    const choice = [...form.elements].find((it) => it.matches(`:is([type=radio], [type=checkbox])[name=${{name}}][value='${{value}}']`));
                     if (choice) choice.checked = true; else form.elements[name].value = value;
                 }}
                 form.noValidate = true;
-                window.isOld = !form.hasAttribute('data-quiet');
-                window.form = form;
+                window.isOld = !sender.hasAttribute('data-quiet');
+                window.send = () => form.requestSubmit(button);
                 return window.isOld ? 'page' : 'quiet';
-            }})([...document.forms].find((it) => new RegExp('{}$').test(it.getAttribute('action'))))",
+            }})([...document.querySelectorAll('form, [formaction]')].find((it) => new RegExp('{}$').test(it.getAttribute('formaction') ?? it.getAttribute('action'))))",
             pattern.join("/")
         );
         let kind = self.page.until(route, &script).await;
-        self.page.run("form.requestSubmit()").await;
+        self.page.run("send()").await;
         self.await_next_page().await;
         let redirects =
             self.page.run("performance.getEntriesByType('navigation')[0].redirectCount").await;
@@ -386,6 +388,20 @@ async fn renewal(tabs: &mut Tabs) {
     tabs.page.see("Pay $200.00").await;
 }
 
+/// Comes last, since it moves the cluster's clock.
+async fn expired(tabs: &mut Tabs) {
+    let event = tabs.server.event().await;
+    let order = tabs.choose_elsewhere(&event, "0.1").await;
+    tabs.server.cluster.advance(660_000);
+    tabs.server.venue().await;
+
+    tabs.leave(&order, &order).await;
+    tabs.open_choice(&event, "1.2").await;
+    tabs.send("/hold", "").await;
+    tabs.stale("/bookings/{bookingId}/hold-again", "", "Your seats are reserved").await;
+    tabs.expect_seats(&event, "ARRAA").await;
+}
+
 #[tokio::test]
 async fn every_form_sent_from_a_stale_tab_does_what_it_showed_or_nothing() {
     let ((listener, url), issuer) = (listen().await, client_of_new_issuer().await);
@@ -414,6 +430,7 @@ async fn every_form_sent_from_a_stale_tab_does_what_it_showed_or_nothing() {
     Box::pin(renewal(tabs)).await;
     Box::pin(accounts(tabs)).await;
     Box::pin(waiting(tabs)).await;
+    Box::pin(expired(tabs)).await;
 
     let posts = rowlock_api_server::declarations().iter().filter(|it| it.method == Method::POST);
     let forms = posts.map(|it| it.path.as_str()).filter(|path| !path.starts_with("/api/"));

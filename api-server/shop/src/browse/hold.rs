@@ -1,20 +1,19 @@
 //! Holds the places that a visitor has selected on an event's page. The checkout asks for everything else.
 
 use api_app::access::find;
-use api_app::app::App;
-use api_app::auth::orders;
+use api_app::app::{App, Call};
 use api_app::orders::buyers;
 use api_base::i18n::t;
 use api_base::problem::Problem;
-use api_domain::owner::buyer_email;
 use api_http::Path;
 use axum::response::Response;
 use rowlock_client::types::{Booking, EventId};
 use rowlock_proto::ErrorCode;
 
-use crate::layout::feedback;
-use crate::selection::Selection;
+use crate::layout::feedback::{self, Part};
 use crate::selection::reservation::Reservation;
+use crate::selection::{Selection, carry_over};
+use crate::session::flash::Flash;
 use crate::session::redirects::{redirect, redirect_to_sign_in};
 use crate::session::visitor::{SubmittedForm, Visitor};
 
@@ -57,27 +56,43 @@ async fn hold(
     {
         return Ok(redirect_to_sign_in(&selection.path_to_hold(app, visitor, event, nonce)));
     }
+    visitor.require_room_for(event)?;
     let caller = visitor.caller.clone().unwrap_or_else(|| visitor.guest(app, nonce));
-    let (booking, is_new) =
-        reservation.replace(app, &caller, event, &form_data.request, selection).await?;
-    Ok(to_checkout(app, visitor, &booking, is_new))
+    let request = form_data.request.clone();
+    let (mut booking, is_new) =
+        reservation.replace(app, &caller, event, &request, selection).await?;
+
+    // An exchanged hold stays with its owner, who may be a guest although the visitor has signed in since.
+    let owner = reservation.get().filter(|_| !is_new).map(|(_, owner)| owner.clone());
+    let call = Call { app: app.clone(), caller: owner.unwrap_or(caller), request };
+    let mut changes = Vec::new();
+    if let Some(old) = reservation.replaced() {
+        changes = Box::pin(carry_over::from_old_hold(&call, old, &mut booking)).await;
+    }
+    if is_new {
+        Box::pin(carry_over::code_of_other_dates(&call, visitor, &mut booking)).await;
+    }
+    Ok(to_checkout(app, visitor, &booking, is_new, &changes))
 }
 
-/// Redirects to the checkout of a hold, with the cookies that open it.
+/// Redirects to the checkout of a hold, with the cookies that open it. The checkout shows the sentences in `changes`.
 pub(super) fn to_checkout(
     app: &App,
     visitor: &Visitor,
     booking: &Booking,
     is_new: bool,
+    changes: &[String],
 ) -> Response {
-    let mut response = redirect(&format!("/bookings/{}", booking.id));
-    if is_new && visitor.caller.is_none() {
-        let email = buyer_email(booking).unwrap_or_default();
-        visitor.store_order_token(&mut response, &orders::token(app, booking.id, email));
-        visitor.note_made(app, &mut response, booking.id);
-    }
+    let flash = Flash::success(&changes.join(" ")).in_part(Part::NewHold);
+    let mut response = flash.unless_empty(&format!("/bookings/{}", booking.id));
+
     let mut visitor = visitor.clone();
-    visitor.note_hold(booking, app.index.now());
-    visitor.store_holds(&mut response);
+    if is_new {
+        visitor.note_new_hold(app, booking);
+        visitor.store_new_holds(&mut response);
+    } else {
+        visitor.note_hold(booking, app.index.now());
+        visitor.store_holds(&mut response);
+    }
     response
 }

@@ -131,10 +131,10 @@ async fn drop_places(
 fn confirm(order: &BookingForm, old: &SeasonTicket, places: &[PlaceKind]) -> Response {
     let before = Vec::from_iter(holds::places(&old.record));
     if before.len() == places.len() && before.iter().all(|place| places.contains(place)) {
-        return redirect(&order.path());
+        return order.show_done(Flash::success(""));
     }
     let text = t!("Your renewal has the seats below. You have given up the others.");
-    Flash::success(text).in_part(Part::Tickets).at(&order.path())
+    order.show_done(Flash::success(text).in_part(Part::Tickets))
 }
 
 async fn save(

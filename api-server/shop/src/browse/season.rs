@@ -23,8 +23,8 @@ use crate::browse::season_prices::SeasonPrices;
 use crate::browse::{art, season_offers};
 use crate::layout::template::{self, Notice, Page};
 use crate::layout::{collage, feedback, organiser};
-use crate::selection::Selection;
 use crate::selection::reservation::Reservation;
+use crate::selection::{Selection, carry_over};
 use crate::session::redirects::{redirect, redirect_to_sign_in};
 use crate::session::visitor::{SubmittedForm, Visitor};
 
@@ -185,17 +185,25 @@ async fn hold(
     let caller =
         visitor.caller.clone().unwrap_or_else(|| visitor.guest(app, form_data.get("nonce")));
     let call = Call { app: app.clone(), caller, request };
-    if let Some((old, owner)) = Reservation::of_season(app, visitor, season).await.get() {
+    visitor.require_room_for(season.next().id)?;
+    let reservation = Reservation::of_season(app, visitor, season).await;
+    if let Some((old, owner)) = reservation.get() {
         let own = Selection::of_booking(old);
         let has_seats = own.seats.len() == selection.seats.len()
             && own.seats.iter().all(|it| selection.seats.contains(it));
         if selection.is_empty() || (has_seats && own.areas == selection.areas) {
-            return Ok(to_checkout(app, visitor, old, false));
+            return Ok(to_checkout(app, visitor, old, false, &[]));
         }
         let released = release(&Call { caller: owner.clone(), ..call.clone() }, old).await;
         released.map_err(|error| Problem::of_booking(error, old))?;
     }
     let held =
         Box::pin(season_sales::hold(&call, season, &selection.cart(), None, Sold::Online)).await?;
-    Ok(to_checkout(app, visitor, held.value.lead(), true))
+
+    let mut lead = held.value.lead().booking.clone();
+    let mut changes = Vec::new();
+    if let Some(old) = reservation.replaced() {
+        changes = Box::pin(carry_over::from_old_hold(&call, old, &mut lead)).await;
+    }
+    Ok(to_checkout(app, visitor, &lead, true, &changes))
 }

@@ -14,7 +14,7 @@ use api_base::problem::Problem;
 use api_base::ticket_days::TicketDays;
 use maud::{Markup, html};
 use rowlock_client::combined::{BOOKINGS_MAX, CombinedOrder};
-use rowlock_client::types::{Booking, BookingState, Event, EventId};
+use rowlock_client::types::{Booking, BookingId, BookingState, Event, EventId};
 
 use crate::checkout::shown;
 use crate::layout::order_summary::{self, Covers};
@@ -55,28 +55,58 @@ impl Cart {
         if let Some(ticket) = Box::pin(SeasonTicket::read(app, lead)).await? {
             return Ok(Self::of_season(&ticket, caller));
         }
-        let mut ids = Vec::from_iter(running.iter().flat_map(|it| it.parts()).map(|it| it.booking));
+        let ids = Vec::from_iter(running.iter().flat_map(|it| it.parts()).map(|it| it.booking));
+        let mut dates = Self::read(app, visitor, ids, (lead, event)).await?;
         if lead.state == BookingState::Held {
-            ids.extend(visitor.held.iter().filter(|it| it.event != event.id).map(|it| it.booking));
+            dates.extend(Self::remembered(app, visitor, (lead, event)).await?);
         }
+
         let mut cart = Self::default();
+        for date in dates {
+            let OtherDate { hold, owner, .. } = &date;
+            let fits = (hold.state == BookingState::Held
+                || (hold.state == BookingState::Paying && hold.intent.is_empty()))
+                && owner.order.is_some() == caller.order.is_some();
+            if fits && checkout::can_combine(app, hold).await {
+                cart.0.push(date);
+            }
+        }
+        cart.0.sort_by_key(|it| it.event.spec.date_ms);
+        Ok(cart)
+    }
+
+    /// Returns the other holds of the same seller that this browser remembers, in any state.
+    pub(crate) async fn remembered(
+        app: &App,
+        visitor: &Visitor,
+        (lead, event): (&Booking, &Event),
+    ) -> Result<Vec<OtherDate>, Problem> {
+        let others = visitor.held.iter().filter(|held| held.event != event.id);
+        let ids = Vec::from_iter(others.map(|held| held.booking));
+        Self::read(app, visitor, ids, (lead, event)).await
+    }
+
+    /// Returns those of the bookings that the visitor owns, and that have the seller and the currency of `lead`.
+    async fn read(
+        app: &App,
+        visitor: &Visitor,
+        ids: Vec<BookingId>,
+        (lead, event): (&Booking, &Event),
+    ) -> Result<Vec<OtherDate>, Problem> {
+        let mut dates = Vec::new();
         for id in ids {
             let Some((hold, owner)) = Box::pin(Reservation::own(app, visitor, id, None)).await
             else {
                 continue;
             };
             let other = find::event_of(app, &hold).await?;
-            let fits = (hold.state == BookingState::Held
-                || (hold.state == BookingState::Paying && hold.intent.is_empty()))
-                && (other.spec.organisation, &hold.currency)
-                    == (event.spec.organisation, &lead.currency)
-                && owner.order.is_some() == caller.order.is_some();
-            if fits && checkout::can_combine(app, &hold).await {
-                cart.0.push(OtherDate { hold, event: other, owner });
+            if (other.spec.organisation, &hold.currency)
+                == (event.spec.organisation, &lead.currency)
+            {
+                dates.push(OtherDate { hold, event: other, owner });
             }
         }
-        cart.0.sort_by_key(|it| it.event.spec.date_ms);
-        Ok(cart)
+        Ok(dates)
     }
 
     /// Returns the holds that a form names; `None` if one is not the visitor's, or no longer as it was shown.
@@ -164,7 +194,7 @@ impl Cart {
                         (template::form_token_field(visitor))
                         (shown::places(hold))
                         input type="hidden" name="next" value={ "/bookings/" (lead.id) };
-                        a href={ "/bookings/" (hold.id) "#change-tickets" } { (t!("Change these tickets")) }
+                        a href={ "/bookings/" (hold.id) "#change-tickets" } { (change_label(hold)) }
                         button.text type="submit" { (t!("Remove this date")) }
                     }
                 }
@@ -172,5 +202,14 @@ impl Cart {
             dates.push((event.spec.date_ms, content));
         }
         Ok(dates)
+    }
+}
+
+/// Returns the words that lead to the choices of one of several dates. Buyers must see that concessions are among them.
+pub(super) fn change_label(hold: &Booking) -> &'static str {
+    if hold.extras.types.is_empty() {
+        t!("Change these tickets")
+    } else {
+        t!("Change these tickets or their types")
     }
 }

@@ -1,6 +1,6 @@
 //! The checkout: one page with the order, its ticket types, the buyer's details and the payment.
 //!
-//! `web/shop/checkout.js` sends the forms that are marked `data-quiet` in the background, and replaces the elements
+//! `web/shop/checkout.js` sends the forms and buttons that are marked `data-quiet` in the background, and replaces the elements
 //! that are marked `data-changes` by those of the answer. So nothing that was typed is lost.
 
 use api_app::app::App;
@@ -21,8 +21,8 @@ use maud::{Markup, html};
 use rowlock_client::Answered;
 use rowlock_client::types::{Booking, BookingState, Event};
 
-use crate::checkout::cart::Cart;
-use crate::checkout::{bill, buyer, card_form, other_dates, season, shown};
+use crate::checkout::cart::{Cart, change_label};
+use crate::checkout::{bill, buyer, card_form, lapsed, other_dates, promotion, season, shown};
 use crate::layout::feedback::{self, Feedback, Part};
 use crate::layout::order_summary::{self, Covers};
 use crate::layout::template::{self, Notice, Page};
@@ -72,7 +72,7 @@ pub(crate) async fn render(
         Some(ticket) => {
             let choices = Box::pin(season::choices(app, ticket)).await?;
             let saving = Box::pin(season::saving(app, ticket)).await;
-            season::order(visitor, ticket, &checkout, (choices.as_ref(), saving), feedback)
+            season::order(ticket, &checkout, (choices.as_ref(), saving), feedback)
         }
         None => Box::pin(render_order(app, visitor, (booking, cart), &checkout, feedback)).await?,
     };
@@ -90,6 +90,11 @@ pub(crate) async fn render(
     let (path, left_s) =
         (format!("/bookings/{}", booking.id), remaining_s(first_due, checkout.now.ms()));
     let other_dates = other_dates::questions(app, visitor, booking, event, cart).await;
+    // This is read after the cart, so that a hold which expires in between is in both, and not in neither.
+    let lapsed_dates = match &ticket {
+        Some(_) => html! {},
+        None => Box::pin(lapsed::render_at_checkout(app, visitor, (booking, event))).await?,
+    };
     let subscriber = booking.extras.buyer.as_deref().map_or("", |buyer| buyer.name.as_str());
     // Each of several dates has its own rule, which stands in its bill.
     let has_one_rule = ticket.is_some() || cart.0.is_empty();
@@ -111,6 +116,8 @@ pub(crate) async fn render(
                 }
             }
             (feedback.render(Part::Page))
+            (feedback.render(Part::NewHold))
+            (lapsed_dates)
             (other_dates)
             div.steps {
                 (order)
@@ -189,13 +196,9 @@ async fn render_order(
     let mut dates = cart.render(app, visitor, booking, !has_one_venue, &mut included).await?;
 
     let messages = html! { (feedback.render(Part::Tickets)) (feedback.render(Part::ChangedOrder)) };
-    let extras = html! {
-        div.extras {
-            (promotion_form(visitor, booking, feedback))
-            p { a href={ "/events/" (event.id) } { (t!("Change seats")) } }
-        }
-    };
-    let is_changing = matches!(feedback.part, Part::Tickets | Part::Promotion);
+    let codes = promotion::render(visitor, (booking, event), cart, feedback);
+    let change_seats = html! { p { a href={ "/events/" (event.id) } { (t!("Change seats")) } } };
+    let is_changing = feedback.part == Part::Tickets;
     let own = html! {
         @if has_others {
             (order_summary::render_date_heading(event, days, !has_one_venue))
@@ -204,7 +207,7 @@ async fn render_order(
             p.small.soft.refund-rule { (refund_rule::text(booking, event)) }
             div.line.apart.date-actions {
                 @if is_held {
-                    details #change-tickets open[is_changing] { summary { (t!("Change these tickets")) } (extras) }
+                    details #change-tickets open[is_changing] { summary { (change_label(booking)) } div.extras { (change_seats) } }
                 }
                 button.text type="submit" form="cancel" { (t!("Remove this date")) }
             }
@@ -212,7 +215,7 @@ async fn render_order(
             (order_summary::render_heading_with_poster(event, days, seller.as_ref()))
             (messages)
             (bill::render(booking, layout, prices, &own_bill, Covers::WholeOrder))
-            @if is_held { (extras) }
+            @if is_held { div.extras { (codes) (change_seats) } }
         }
     };
     dates.push((event.spec.date_ms, own));
@@ -227,6 +230,7 @@ async fn render_order(
                     (t!("Total for {0} dates", dates.len())) span.number { (money::display(cart.total_with(booking), &booking.currency)) }
                 }
                 (bill::included(included, &booking.currency))
+                @if is_held { div.extras { (codes) } }
             }
             @for (_, date) in &dates { div.stack.order-date { (date) } }
             @if has_more_dates { p { a href={ "/events/" (booking.event) "?add=date" } { (t!("Add another date")) } } }
@@ -238,31 +242,6 @@ async fn render_order(
             }
         }
     })
-}
-
-fn promotion_form(visitor: &Visitor, booking: &Booking, feedback: Feedback<'_>) -> Markup {
-    let code = &booking.extras.promotion;
-    let is_refused = feedback.part == Part::Promotion;
-    html! {
-        form.stack.tight method="post" action={ "/bookings/" (booking.id) "/promotion" } data-quiet {
-            (template::form_token_field(visitor))
-            (shown::promotion(booking))
-            @if code.is_empty() {
-                details open[is_refused] {
-                    summary { (t!("Do you have a promotion code?")) }
-                    div.code-entry {
-                        label { (t!("Promotion code"))
-                            input name="code" maxlength="64" required autocomplete="off" value=[feedback.entered("code")]; }
-                        button type="submit" { (t!("Apply")) }
-                    }
-                }
-            } @else {
-                p { (t!("Promotion code")) " " strong { (code) } " · "
-                    button.text type="submit" { (t!("Remove")) } }
-            }
-            (feedback.render(Part::Promotion))
-        }
-    }
 }
 
 /// Renders the button that extends the hold. The page's script hides it until little time is left, and then announces
@@ -306,6 +285,7 @@ fn payment_fields(
             (template::nonce_field())
             (shown::order(booking, event))
             (shown::places(booking))
+            (shown::promotions(booking, cart))
             (cart.fields())
             input type="hidden" name="total" value=(money::decimal(total, &booking.currency));
             @if total == 0 {

@@ -15,12 +15,11 @@ use api_domain::places::{BookedPlace, PlaceKind, places as booked_places};
 use maud::{Markup, html};
 use rowlock_client::types::{Booking, BookingState};
 
-use crate::checkout::{bill, shown, ticket_types};
+use crate::checkout::{bill, ticket_types};
+use crate::layout::collage;
 use crate::layout::feedback::{Feedback, Part};
 use crate::layout::order_summary::{place_label, place_markup};
-use crate::layout::{collage, template};
 use crate::selection::sorted_places;
-use crate::session::visitor::Visitor;
 
 /// A longer list of dates is folded.
 const OPEN_DATES_MAX: usize = 6;
@@ -58,7 +57,6 @@ fn price_on_all_dates(ticket: &SeasonTicket, place: &BookedPlace<'_>) -> u64 {
 
 /// Renders the places with their prices for all dates, and the dates.
 pub(super) fn order(
-    visitor: &Visitor,
     ticket: &SeasonTicket,
     checkout: &Checkout,
     (choices, saving): (Option<&PriceList>, Option<u64>),
@@ -125,7 +123,7 @@ pub(super) fn order(
                 noscript { button type="submit" form="pay" formnovalidate formaction=(types_path) { (t!("Update the total")) } }
                 (ticket_types::conditions(prices))
             }
-            @if ticket.record.renewal { (change_seats(visitor, ticket, layout)) (decline()) }
+            @if ticket.record.renewal { (change_seats(ticket, layout, feedback)) (decline()) }
             details open[ticket.dates.len() <= OPEN_DATES_MAX] {
                 summary { (t!("Dates of this season")) }
                 ul.plain.season-dates {
@@ -137,38 +135,44 @@ pub(super) fn order(
                     }
                 }
             }
-            @if !ticket.record.renewal { (change_seats(visitor, ticket, layout)) }
+            @if !ticket.record.renewal { (change_seats(ticket, layout, feedback)) }
         }
     }
 }
 
 /// Renders the ways to other seats, and to fewer. A renewal has its own map, since the season's would not replace it.
-fn change_seats(visitor: &Visitor, ticket: &SeasonTicket, layout: &Layout) -> Markup {
+fn change_seats(ticket: &SeasonTicket, layout: &Layout, feedback: Feedback<'_>) -> Markup {
     let lead = ticket.lead();
     let path = format!("/bookings/{}/renewal", lead.id);
     let places = Vec::from_iter(holds::places(&ticket.record));
     let prices = Vec::from_iter(booked_places(lead).map(|it| price_on_all_dates(ticket, &it)));
     let has_added_tax = ticket.total() > prices.iter().sum::<u64>();
+    let ticked = feedback.entered("drop").unwrap_or("");
     html! {
         @if !ticket.record.renewal {
             p { a href={ "/seasons/" (ticket.record.season) } { (t!("Change seats")) } }
         } @else if lead.state == BookingState::Held {
             div #change-seats {
                 @if places.len() > 1 {
-                    details {
+                    details #fewer open[!ticked.is_empty()] data-currency=(lead.currency) data-plus-tax[has_added_tax] {
                         summary.button { (t!("Renew fewer seats")) }
-                        form.stack.tight method="post" action={ (path) "/hold" } data-currency=(lead.currency) data-plus-tax[has_added_tax] {
-                            (template::form_token_field(visitor))
-                            (shown::places(lead))
-                            input type="hidden" name="dropping" value="1";
+                        // The ticks belong to the payment's form, so that paying can't overlook them.
+                        div.stack.tight {
                             fieldset.stack.tight {
                                 legend.small { (t!("Tick the seats that you give up. Only the box office can add them again.")) }
                                 @for (position, &place) in places.iter().enumerate() {
-                                    label.check { input type="checkbox" name="drop" value=(position) data-price=[prices.get(position)]; (place_label(layout, place)) }
+                                    @let is_ticked = ticked.lines().any(|line| line == position.to_string());
+                                    label.check {
+                                        input type="checkbox" name="drop" form="pay" value=(position) checked[is_ticked] data-price=[prices.get(position)];
+                                        (place_label(layout, place))
+                                    }
                                 }
                             }
                             p.strong role="status" {}
-                            button type="submit" { (t!("Give up the ticked seats")) }
+                            (feedback.render(Part::TickedSeats))
+                            button type="submit" form="pay" formnovalidate formaction={ (path) "/hold" } name="dropping" value="1" {
+                                (t!("Give up the ticked seats"))
+                            }
                         }
                     }
                 }

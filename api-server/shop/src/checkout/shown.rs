@@ -3,6 +3,7 @@
 use api_domain::places::{BookedPlace, PlaceKind};
 use rowlock_client::types::{Booking, Event};
 
+use crate::checkout::cart::Cart;
 use crate::layout::shown::Shown;
 use crate::selection::sorted_places;
 
@@ -18,8 +19,10 @@ pub(crate) fn places(booking: &Booking) -> Shown {
     Shown::of(&sorted_places(booking).iter().map(name).collect::<Vec<_>>())
 }
 
-pub(crate) fn promotion(booking: &Booking) -> Shown {
-    Shown::of(&booking.extras.promotion)
+/// For applying or removing a code, which concerns all dates.
+pub(crate) fn promotions(lead: &Booking, cart: &Cart) -> Shown {
+    let holds = [lead].into_iter().chain(cart.holds());
+    Shown::of(&Vec::from_iter(holds.map(|hold| (hold.id.to_string(), &hold.extras.promotion))))
 }
 
 /// For paying.

@@ -29,7 +29,8 @@ impl<'a> Feedback<'a> {
         html! {
             @if let Some(notice) = self.notice.filter(|_| self.part == part) {
                 @let is_refusal = !notice.status.is_success();
-                p.notice.danger[is_refusal] #message role=(if is_refusal { "alert" } else { "status" }) tabindex="-1" autofocus {
+                @let is_warning = !is_refusal && matches!(part, Part::NewHold | Part::Promotion);
+                p.notice.danger[is_refusal].warn[is_warning] #message role=(if is_refusal { "alert" } else { "status" }) tabindex="-1" autofocus {
                     (template::to_sentence(&notice.text))
                 }
             }

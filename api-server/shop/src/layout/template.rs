@@ -134,7 +134,7 @@ impl<'a> Page<'a> {
             self.preview =
                 Some(Preview { description: description.to_owned(), path, poster: None });
         }
-        let held = visitor.held.first().filter(|_| self.clock.is_none());
+        let held = visitor.held.iter().find(|it| it.left_s() > 0).filter(|_| self.clock.is_none());
         if held.is_some() {
             self.scripts.push("shop/reserved.js");
         }

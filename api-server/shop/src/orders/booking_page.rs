@@ -57,7 +57,7 @@ pub(crate) async fn show(
             Box::pin(page::render(app, (visitor, caller), (&found, event), feedback)).await?
         }
         BookingState::Released | BookingState::Expired => {
-            Box::pin(lapsed::render(app, visitor, booking, season.as_deref(), notice)).await?
+            Box::pin(lapsed::render(app, visitor, booking, season.as_deref(), feedback)).await?
         }
     };
     visitor.store_holds(&mut page);

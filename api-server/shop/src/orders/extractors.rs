@@ -13,11 +13,16 @@ use rowlock_client::ledger::Ledger;
 use rowlock_client::types::{Booking, Event};
 
 use crate::checkout::cart::OtherDate;
+use crate::checkout::promotion::REFUSED_FIELD;
+use crate::checkout::shown;
 use crate::layout::feedback::{self, Part};
 use crate::layout::shown::Shown;
 use crate::session::flash::Flash;
 use crate::session::redirects::{redirect, redirect_to_sign_in};
 use crate::session::visitor::{SubmittedForm, Visitor};
+
+/// The entries of the payment's form that are stored only when the buyer pays.
+const PAYMENT_FIELDS: [&str; 4] = ["email", "name", "address", "method"];
 
 /// A submitted form about a booking, from a visitor who may act on that booking.
 #[derive(Debug)]
@@ -99,9 +104,20 @@ impl BookingForm {
 
     /// Leads to the booking's page, which shows the outcome and what was entered.
     pub(crate) fn show(&self, flash: Flash) -> Response {
-        flash
-            .keeping(&self.form_data, &["email", "name", "address", "method", "code"])
-            .at(&self.path())
+        let mut flash = flash.keeping(&self.form_data, &["code"]);
+        if flash.find(REFUSED_FIELD).is_none() {
+            flash = flash.keeping(&self.form_data, &[REFUSED_FIELD]);
+        }
+        // Ticks name seats by their position, which means another seat once the places have changed.
+        if !shown::places(&self.booking).differs_from(&self.form_data) {
+            flash = flash.keeping(&self.form_data, &["drop"]);
+        }
+        flash.keeping(&self.form_data, &PAYMENT_FIELDS).at(&self.path())
+    }
+
+    /// Like [`Self::show`], after the form's code or ticks were applied, so that only the buyer's details are kept.
+    pub(crate) fn show_done(&self, flash: Flash) -> Response {
+        flash.keeping(&self.form_data, &PAYMENT_FIELDS).unless_empty(&self.path())
     }
 
     /// Leads to the booking's page. An error stands in the part of the checkout that it is about.

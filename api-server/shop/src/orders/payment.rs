@@ -5,6 +5,7 @@
 //!   on any difference. Places and buyer are compared again once the payment has begun, when no form can change them.
 //!   A free order has no such step, so the command that confirms it compares them, from cluster version 3 on.
 //! - The form's own ticket types change the total: it carries the total that it showed, and no other is charged.
+//! - A code was typed or seats were ticked, but their button was not pressed: the total lacks them, so the page asks.
 //! - Another tab has paid: the buyer gets to the tickets. If that tab is still paying, for another address, this stops.
 //! - A step before the payment is refused: nothing is charged, and the page keeps what was entered.
 //! - The form is sent twice: its nonce makes it the same payment.
@@ -33,7 +34,7 @@ use rowlock_client::types::{Booking, BookingState};
 use rowlock_proto::ErrorCode;
 
 use crate::checkout::cart::{Cart, OtherDate};
-use crate::checkout::{buyer, card_form, shown, ticket_types};
+use crate::checkout::{buyer, card_form, promotion, shown, ticket_types};
 use crate::layout::feedback::{self, Part};
 use crate::layout::{email_field, template};
 use crate::orders::extractors::{BookingForm, OwnOrder};
@@ -100,6 +101,9 @@ async fn complete_and_pay(app: &App, order: &mut BookingForm, cart: &mut Cart) -
                 return refusal(app, order, Part::Buyer, problem).await;
             }
         }
+        if let Some(question) = unapplied_choice(&order.form_data) {
+            return order.show(question);
+        }
     }
     let BookingForm { booking, caller, form_data, .. } = &*order;
     let (booking, method) = (booking.id, form_data.get("method").to_owned());
@@ -145,6 +149,25 @@ async fn complete_and_pay(app: &App, order: &mut BookingForm, cart: &mut Cart) -
             }
         }
     }
+}
+
+/// Returns the question about a choice that the form has, and its total does not include. Paying does not apply it, since
+/// seats that are given up can't be taken back, and codes have their own rate limit.
+fn unapplied_choice(form_data: &SubmittedForm) -> Option<Flash> {
+    let (part, text) = if form_data.find("drop").is_some() {
+        let text = t!(
+            "You haven't been charged yet, because you have ticked seats. Press “Give up the ticked seats”, or untick them. Then pay."
+        );
+        (Part::TickedSeats, text)
+    } else if promotion::is_only_typed(form_data) {
+        let text = t!(
+            "You haven't been charged yet, because your code is not applied. Press “Apply”, or clear the field. Then pay."
+        );
+        (Part::Promotion, text)
+    } else {
+        return None;
+    };
+    Some(Flash::new(StatusCode::UNPROCESSABLE_ENTITY, text).in_part(part))
 }
 
 /// Explains a refusal. After a conflict with another tab, the words depend on what that tab has done.

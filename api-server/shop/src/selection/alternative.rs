@@ -84,6 +84,15 @@ pub fn replacement(
     Some((kept, found))
 }
 
+/// Returns the ticket types for the `kept` seats, then for those that replace the others, and then for standing places.
+fn types_after_replacement(selection: &Selection, kept: &[u32]) -> Vec<String> {
+    let mut seats = Vec::from_iter(selection.seats.iter().zip(&selection.types));
+    seats.sort_by_key(|&(seat, _)| (!kept.contains(seat), *seat));
+
+    let standing = selection.types.iter().skip(selection.seats.len());
+    seats.into_iter().map(|(_, name)| name).chain(standing).cloned().collect()
+}
+
 /// Names a seat as people do: `A6`, or with words if its row and number would run together.
 fn seat_name(place: Place<'_>) -> String {
     let (row, number) = (&place.row.label, &place.seat.label);
@@ -135,9 +144,13 @@ pub(crate) fn notice(
             Some(section) => format!("{section} {}", seat_names(layout, &new)),
             None => seat_names(layout, &new),
         };
-        let all = Selection { seats: [kept, new].concat(), types: Vec::new(), ..selection.clone() };
-        let categories = all.places().take(SEATS_MAX).filter_map(|kind| layout.category_of(kind));
-        let total = prices.total(categories.map(|category| (category as usize, "")));
+        let types = types_after_replacement(selection, &kept);
+        let all = Selection { seats: [kept, new].concat(), types, ..selection.clone() };
+        let type_names = all.types.iter().map(String::as_str).chain(std::iter::repeat(""));
+        let tickets = all.places().take(SEATS_MAX).zip(type_names);
+        let total = prices.total(
+            tickets.filter_map(|(kind, name)| Some((layout.category_of(kind)? as usize, name))),
+        );
         let label = t!("Take {0} · {1}", names, money::display(total, &seats.event.spec.currency));
         all.form(visitor, seats.event.id, &label)
     });

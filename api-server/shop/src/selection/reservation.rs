@@ -4,7 +4,7 @@
 //! A replacement is one exchange, which keeps the hold's expiry, buyer and promotion. The code handles these cases:
 //! - The new places are taken, or over a limit: the exchange changes nothing, and the old places stay held.
 //! - The form is sent twice, or the outcome is unknown: exchanging a hold for the same places again changes nothing.
-//! - The hold has expired or was cancelled: a new hold is made.
+//! - The hold has expired or was cancelled: a new hold is made, and `carry_over` gives it the code and the buyer.
 //! - The hold is paid: it is no reservation, and a new hold is made. If it is paid between the read and the exchange,
 //!   the cluster refuses the exchange. Before version 3, it applies its rules for paid bookings instead.
 //! - The hold can't be exchanged, because it is in payment, lacks the access code or was changed too often: a new hold
@@ -31,24 +31,31 @@ use maud::{Markup, html};
 use rowlock_client::types::{Booking, BookingId, BookingState, EventId, SeatState, Seats};
 use rowlock_proto::ErrorCode;
 
+use crate::checkout::lapsed::has_lapsed;
 use crate::selection::Selection;
 use crate::session::visitor::Visitor;
 
-/// The visitor's live hold, if there is one, and the caller who owns it.
+/// The visitor's hold for one event.
 #[derive(Debug)]
-pub(crate) struct Reservation(Option<(Booking, Caller)>);
+pub(crate) struct Reservation {
+    /// The hold while it lasts, and the caller who owns it.
+    live: Option<(Booking, Caller)>,
+    /// The hold once it has lapsed. A new one takes over its code and its buyer.
+    lapsed: Option<Box<Booking>>,
+}
 
 impl Reservation {
-    pub(crate) const NONE: Self = Self(None);
+    pub(crate) const NONE: Self = Self { live: None, lapsed: None };
 
     /// Finds the hold that the visitor's cookie names. One that can't be read counts as none.
     pub(crate) async fn find(app: &App, visitor: &Visitor, event: EventId) -> Self {
-        Self(Box::pin(Self::read(app, visitor, event, None)).await)
+        Box::pin(Self::read(app, visitor, event, None)).await.unwrap_or(Self::NONE)
     }
 
     /// Like [`Self::find`], for the first date of a season ticket.
     pub(crate) async fn of_season(app: &App, visitor: &Visitor, season: &Season) -> Self {
-        Self(Box::pin(Self::read(app, visitor, season.next().id, Some(&season.id))).await)
+        let read = Self::read(app, visitor, season.next().id, Some(&season.id));
+        Box::pin(read).await.unwrap_or(Self::NONE)
     }
 
     /// Returns a renewal with the subscriber's own seats, even if its first date has a substitute.
@@ -57,11 +64,16 @@ impl Reservation {
         for (held, own) in booking.seats.iter_mut().zip(&ticket.record.seats) {
             *held = *own;
         }
-        Self(Some((booking, owner)))
+        Self { live: Some((booking, owner)), lapsed: None }
     }
 
     pub(crate) const fn get(&self) -> Option<&(Booking, Caller)> {
-        self.0.as_ref()
+        self.live.as_ref()
+    }
+
+    /// Returns the hold that a new choice of seats replaces, whether it lasts or has lapsed.
+    pub(crate) fn replaced(&self) -> Option<&Booking> {
+        self.live.as_ref().map(|(hold, _)| hold).or(self.lapsed.as_deref())
     }
 
     async fn read(
@@ -69,11 +81,15 @@ impl Reservation {
         visitor: &Visitor,
         event: EventId,
         season: Option<&str>,
-    ) -> Option<(Booking, Caller)> {
+    ) -> Option<Self> {
         let id = visitor.held.iter().find(|it| it.event == event)?.booking;
-        let (booking, caller) = Self::own(app, visitor, id, season).await?;
+        let own = Self::own(app, visitor, id, season).await;
+        let (booking, caller) = own.filter(|(booking, _)| booking.event == event)?;
+        if has_lapsed(&booking) {
+            return Some(Self { live: None, lapsed: Some(Box::new(booking)) });
+        }
         let is_live = matches!(booking.state, BookingState::Held | BookingState::Paying);
-        (is_live && booking.event == event).then_some((booking, caller))
+        is_live.then_some(Self { live: Some((booking, caller)), lapsed: None })
     }
 
     /// Returns a booking in any state, if the visitor's token or session owns it, and it is of this season or of none.
@@ -99,20 +115,20 @@ impl Reservation {
 
     /// Returns the hold, unless it is being paid.
     pub(crate) fn into_hold(self) -> Option<Booking> {
-        self.0.map(|(booking, _)| booking).filter(|it| it.state == BookingState::Held)
+        self.live.map(|(booking, _)| booking).filter(|it| it.state == BookingState::Held)
     }
 
     pub(crate) const fn is_empty(&self) -> bool {
-        self.0.is_none()
+        self.live.is_none()
     }
 
     pub(crate) fn seats(&self) -> &[u32] {
-        self.0.as_ref().map_or(&[], |(booking, _)| booking.seats.as_slice())
+        self.live.as_ref().map_or(&[], |(booking, _)| booking.seats.as_slice())
     }
 
     /// Returns the seats as this visitor may choose them: the reserved places count as available.
     pub(crate) fn as_available<'a>(&self, seats: &'a Seats) -> Cow<'a, Seats> {
-        let Some((booking, _)) = &self.0 else { return Cow::Borrowed(seats) };
+        let Some((booking, _)) = &self.live else { return Cow::Borrowed(seats) };
         let mut seats = seats.clone();
         for place in places(booking) {
             match place.kind {
@@ -133,7 +149,7 @@ impl Reservation {
 
     /// Returns the selection, with the reserved places if it has none.
     pub(crate) fn preselect(&self, selection: &Selection) -> Selection {
-        match self.0.as_ref().filter(|_| selection.is_empty()) {
+        match self.live.as_ref().filter(|_| selection.is_empty()) {
             Some((booking, _)) => {
                 let Selection { seats, areas, .. } = Selection::of_booking(booking);
                 Selection { seats, areas, ..selection.clone() }
@@ -144,7 +160,7 @@ impl Reservation {
 
     /// Renders the way back to the checkout.
     pub(crate) fn notice(&self) -> Markup {
-        let Some((booking, _)) = &self.0 else { return html! {} };
+        let Some((booking, _)) = &self.live else { return html! {} };
         let count = place_count(booking);
         let text = if booking.seats.len() == count as usize {
             many!(count, "You have {0} seat reserved.", "You have {0} seats reserved.")
@@ -171,7 +187,7 @@ impl Reservation {
         let hold_anew = || Box::pin(current_hold(app, caller, event, request, selection));
         // The hold refuses a selection of any other size.
         let has_size = (1..=SEATS_MAX).contains(&selection.places().take(SEATS_MAX + 1).count());
-        let Some((old, owner)) = self.0.as_ref().filter(|_| has_size) else {
+        let Some((old, owner)) = self.live.as_ref().filter(|_| has_size) else {
             return Ok((hold_anew().await?, true));
         };
         let owner = &Call { app: app.clone(), caller: owner.clone(), request: request.clone() };

@@ -29,11 +29,15 @@ const TEXT_BYTES_MAX: usize = 600;
 pub(crate) enum Part {
     Page,
     Tickets,
+    /// The seats that a subscriber has ticked to give up.
+    TickedSeats,
     Promotion,
     Buyer,
     Payment,
     /// A payment that was refused because the order has changed. Its message stands above the places.
     ChangedOrder,
+    /// What a new hold could not keep of the one that it replaces, or why it was refused.
+    NewHold,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -87,6 +91,11 @@ impl Flash {
     /// until `Reader::finish` makes it a redirect.
     pub(crate) fn at(self, path: &str) -> Response {
         (self.status(), axum::Extension(self), redirect(path)).into_response()
+    }
+
+    /// Like [`Self::at`], but only redirects if there is nothing to show.
+    pub(crate) fn unless_empty(self, path: &str) -> Response {
+        if self.text.is_empty() && self.values.is_empty() { redirect(path) } else { self.at(path) }
     }
 
     /// Answers a form with this outcome on a page of its own, whose button leads to `next`.

@@ -15,7 +15,7 @@ use api_base::query::{Query, encode};
 use api_base::time;
 use api_domain::now::Now;
 use api_domain::order::remaining_s;
-use api_domain::owner::StoredOrder;
+use api_domain::owner::{StoredOrder, buyer_email};
 use api_http::bearer::{self, bearer_token};
 use api_http::body::Upload;
 use api_http::incoming::{Credentials, Incoming};
@@ -26,7 +26,7 @@ use axum::extract::{Form, FromRequest};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, header};
 use axum::response::Response;
-use rowlock_client::types::{Booking, BookingId, EventId, OrganisationId};
+use rowlock_client::types::{Booking, BookingId, BookingState, EventId, OrganisationId};
 use rowlock_client::{Answered, subject};
 use rowlock_proto::ErrorCode;
 
@@ -38,13 +38,15 @@ const SESSION_COOKIE: &str = "rowlock_session";
 const CSRF_COOKIE: &str = "rowlock_forms";
 /// Cookie with the hold of each event as `booking.event.end`, the last seen first, so that every page can link to it.
 const HOLD_COOKIE: &str = "rowlock_held";
+/// A hold stays in its cookie for this long after its end, so that the checkout can say that it has expired.
+const LAPSED_MS: u64 = 24 * 60 * 60 * 1_000;
 /// Cookie with the proofs that this browser made its newest guest holds, and did not come to them by a link.
 const MADE_COOKIE: &str = "rowlock_made";
 /// Cookie with the tokens of the bookings that this browser made or opened without an account, newest first.
 const ORDERS_COOKIE: &str = "rowlock_order";
 /// Separates the items in a cookie. No token contains this character.
 const TOKEN_SEPARATOR: char = '~';
-const ORDERS_MAX: usize = 8;
+pub(crate) const ORDERS_MAX: usize = 8;
 /// Long enough for guests to find their tickets again under "My tickets".
 const ORDERS_SECONDS: u64 = 30 * 24 * 60 * 60;
 /// Cookie with the secret of a sign-in at an issuer, and the page to go to afterwards.
@@ -163,6 +165,10 @@ impl Held {
     pub(crate) fn left_s(&self) -> u64 {
         self.until_ms.saturating_sub(time::now_ms()).div_ceil(1_000)
     }
+
+    fn remembered_s(&self) -> u64 {
+        self.until_ms.saturating_add(LAPSED_MS).saturating_sub(time::now_ms()).div_ceil(1_000)
+    }
 }
 
 /// The visitor of a page, signed in or not.
@@ -190,7 +196,7 @@ pub(crate) struct Visitor {
     pub(crate) form_token: String,
     /// The current page, to return to after signing in.
     pub(crate) here: String,
-    /// The visitor's holds, the last seen first.
+    /// The visitor's holds, the last seen first, and then those that have expired.
     pub(crate) held: Vec<Held>,
     /// The outcome of the form that led here. The template shows it, unless the page takes it.
     pub(crate) flash: Option<Box<Flash>>,
@@ -229,7 +235,7 @@ impl Visitor {
         let needs_fresh_reads = account.is_some() || !tokens.is_empty();
         let held = cookies.get(&parts.headers, HOLD_COOKIE).filter(|_| needs_fresh_reads);
         let held = held.as_deref().unwrap_or("").split(TOKEN_SEPARATOR).take(ORDERS_MAX);
-        let held = held.filter_map(Held::parse).filter(|it| it.left_s() > 0).collect();
+        let held = held.filter_map(Held::parse).filter(|it| it.remembered_s() > 0).collect();
         let at_host = storefront::at_host(app, parts).await;
         let is_storefront = parts.uri.path().starts_with("/o/");
         let about = if is_storefront { parts.uri.path() } else { &here };
@@ -333,22 +339,64 @@ impl Visitor {
         self.flash.as_ref()?.find(name)
     }
 
-    /// Remembers the booking as its event's hold while it is held, and forgets it afterwards.
+    /// Remembers the booking as its event's hold until it is paid or given up. One that has expired replaces no other.
     pub(crate) fn note_hold(&mut self, booking: &Booking, now: Now) {
         self.held.retain(|it| it.booking != booking.id);
         let left_s = remaining_s(booking, now.ms());
-        if left_s > 0 {
+        let has_other = self.held.iter().any(|it| it.event == booking.event);
+        if left_s > 0 || (booking.state == BookingState::Expired && !has_other) {
             self.held.retain(|it| it.event != booking.event);
             let until_ms = time::now_ms() + left_s * 1_000;
             self.held.insert(0, Held { booking: booking.id, event: booking.event, until_ms });
         }
+
+        // A full cookie loses the holds that have expired first.
+        self.held.sort_by_cached_key(|it| it.left_s() == 0);
+        self.held.truncate(ORDERS_MAX);
+    }
+
+    /// Refuses a hold for one event more than the cookies have room for, since it would push another out of the checkout.
+    pub(crate) fn require_room_for(&self, event: EventId) -> Result<(), Problem> {
+        let others = self.held.iter().filter(|it| it.event != event && it.left_s() > 0);
+        if others.count() < ORDERS_MAX {
+            return Ok(());
+        }
+        Err(Problem::invalid(
+            "you have reserved seats for too many dates: pay for them or remove one, before you add another",
+        ))
+    }
+
+    /// Remembers a hold that this browser has just made. A guest also gets its token, and the proof of having made it.
+    pub(crate) fn note_new_hold(&mut self, app: &App, hold: &Booking) {
+        self.note_hold(hold, app.index.now());
+        if self.account.is_some() {
+            return;
+        }
+        self.replace_order_token(orders::token(
+            app,
+            hold.id,
+            buyer_email(hold).unwrap_or_default(),
+        ));
+
+        let proof = self.proof_of_making(app, hold.id);
+        let all: Vec<&str> = [&*proof].into_iter().chain(self.proofs()).take(ORDERS_MAX).collect();
+        self.made = Some(all.join(&TOKEN_SEPARATOR.to_string()));
+    }
+
+    /// Stores the cookies that [`Self::note_new_hold`] changes.
+    pub(crate) fn store_new_holds(&self, response: &mut Response) {
+        if let (None, Some(token), Some(made)) = (&self.account, self.tokens.first(), &self.made) {
+            self.store_order_token(response, token);
+            self.cookies.set(response, MADE_COOKIE, made, None);
+        }
+        self.store_holds(response);
     }
 
     pub(crate) fn store_holds(&self, response: &mut Response) {
         let all = self.held.iter().map(|it| format!("{}.{}.{}", it.booking, it.event, it.until_ms));
         let value = all.collect::<Vec<_>>().join(&TOKEN_SEPARATOR.to_string());
-        let left_s = self.held.iter().map(Held::left_s).max().unwrap_or(0);
-        self.cookies.set(response, HOLD_COOKIE, &value, Some(left_s));
+        let age_s = self.held.iter().map(Held::remembered_s).max().unwrap_or(0);
+        self.cookies.set(response, HOLD_COOKIE, &value, Some(age_s));
     }
 
     pub(crate) fn clear_hold_cookie(&self, response: &mut Response) {
@@ -382,8 +430,16 @@ impl Visitor {
     pub(crate) fn store_order_token(&self, response: &mut Response, token: &str) {
         let booking = orders::booking_of_token(token);
         let others = self.tokens.iter().filter(|it| orders::booking_of_token(it) != booking);
+
+        // A date would vanish from the checkout with its token, so a full cookie loses other tokens first.
+        let mut others = Vec::from_iter(others);
+        others.sort_by_cached_key(|other| {
+            let booking = orders::booking_of_token(other);
+            self.held.iter().all(|held| Some(held.booking) != booking)
+        });
+
         let mut tokens = token.to_owned();
-        for other in others.take(ORDERS_MAX - 1) {
+        for other in others.into_iter().take(ORDERS_MAX - 1) {
             tokens.push(TOKEN_SEPARATOR);
             tokens.push_str(other);
         }
@@ -400,13 +456,6 @@ impl Visitor {
         // It has a purpose of its own, since a form can choose the text that `sign` gets.
         let parts: [&[u8]; 2] = [self.csrf_secret.as_bytes(), &booking.to_bytes()];
         hex::encode(&app.tokens.derive_secret("hold-made", &parts)[..16])
-    }
-
-    /// Notes for the browser's session that it has made this hold.
-    pub(crate) fn note_made(&self, app: &App, response: &mut Response, booking: BookingId) {
-        let proof = self.proof_of_making(app, booking);
-        let all: Vec<&str> = [&*proof].into_iter().chain(self.proofs()).take(ORDERS_MAX).collect();
-        self.cookies.set(response, MADE_COOKIE, &all.join(&TOKEN_SEPARATOR.to_string()), None);
     }
 
     fn proofs(&self) -> impl Iterator<Item = &str> {

@@ -330,10 +330,12 @@ async fn reservations_of_two_dates_are_both_remembered_until_one_is_given_up() {
 async fn clock_of_a_reservation_follows_a_cluster_that_is_ahead() {
     let server = Server::new();
     server.cluster.advance(3_600_000);
-    let (_, page) = Guest::new(&server).await.checkout("0").await;
+    let mut guest = Guest::new(&server).await;
+    let (_, page) = guest.checkout("0").await;
     check!(page => lacks "data-clock>1:");
-    let age: u64 = page.header("set-cookie").rsplit_once('=').unwrap().1.parse().unwrap();
-    assert!(age <= 600, "{age}");
+    let page = http!(guest.browser, GET "/bookings");
+    let left = page.text.split_once("data-left=\"").unwrap().1.split_once('"').unwrap().0;
+    assert!(left.parse::<u64>().unwrap() <= 600, "{left}");
 }
 
 #[tokio::test]

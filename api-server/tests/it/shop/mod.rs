@@ -2,7 +2,9 @@
 
 mod checkout;
 mod embed;
+mod forms;
 pub(crate) mod pages;
 mod seat_selection;
 mod select;
+mod sums;
 mod web;

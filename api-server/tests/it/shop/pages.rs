@@ -48,7 +48,7 @@ impl<'a> Browser<'a> {
         self.post(path, form).await
     }
 
-    async fn post(&mut self, path: &str, form: String) -> Reply {
+    pub(super) async fn post(&mut self, path: &str, form: String) -> Reply {
         let mut reply = check!(self.send(Method::POST, path, Some(form)).await => 303);
         let is_flash =
             |(name, value): &(String, String)| name.ends_with("flash") && !value.is_empty();
