@@ -8,46 +8,114 @@ const DIGITS_MIN: usize = 13;
 const DIGITS_MAX: usize = 19;
 /// Largest number of digits in one group of a card number. The groups of a UUID are longer.
 const GROUP_DIGITS_MAX: usize = 6;
+/// Number of digits in the first group that is printed on a card.
+const FIRST_GROUP_DIGITS: usize = 4;
+/// Most digits that may precede a grouped card number: an expiry date and a security code.
+const LEADING_DIGITS_MAX: usize = 7;
+/// Length of Diners Club cards. A French SIRET has it too, and always passes Luhn's check.
+const DINERS_DIGITS: usize = 14;
 /// Length of the airlines' UATP cards, which begin with 1, and of former cards that begin with 18, 20 or 21.
 const UATP_DIGITS: usize = 15;
 /// Longest name of a field that a refusal repeats.
 const NAME_BYTES_MAX: usize = 64;
 
 /// True if `text` has a card number in it: 13 to 19 digits, perhaps in groups with single spaces or hyphens between,
-/// that pass Luhn's check and touch no other letter or digit. A number after a `+` is a phone number.
+/// that pass Luhn's check and touch no other letter or digit. Other numbers may stand beside it, such as an expiry date.
 pub fn contains_card_number(text: &str) -> bool {
-    let bytes = text.as_bytes();
-    let mut at = 0;
-    while at < bytes.len() {
-        if !bytes[at].is_ascii_digit() {
-            at += 1;
-            continue;
-        }
-        let start = at;
-        while at < bytes.len() {
-            match bytes[at] {
-                digit if digit.is_ascii_digit() => {}
-                b' ' | b'-' if bytes.get(at + 1).is_some_and(u8::is_ascii_digit) => {}
-                _ => break,
-            }
-            at += 1;
-        }
-        let before = start.checked_sub(1).map(|index| bytes[index]);
-        let joined = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_' || byte >= 0x80;
-        let free = before.is_none_or(|byte| byte != b'+' && byte != b'.' && !joined(byte))
-            && bytes.get(at).is_none_or(|&byte| !joined(byte));
-        if free && has_card_grouping(&bytes[start..at]) && is_valid_number(&bytes[start..at]) {
+    let mut from = 0;
+    while let Some(offset) = text[from..].find(|it: char| it.is_ascii_digit()) {
+        let start = from + offset;
+        let end = start + run_length(&text[start..]);
+        if end - start >= DIGITS_MIN
+            && run_has_card(&text[..start], &text[start..end], &text[end..])
+        {
             return true;
         }
+        from = end;
     }
     false
 }
 
-/// True if the digits are ungrouped, or in groups as short as a card number's. This excludes UUIDs. One UUID in 17,000
-/// has a run of digits that passes Luhn's check, and a request can have a thousand of them.
-fn has_card_grouping(written: &[u8]) -> bool {
-    let mut groups = written.split(|byte| !byte.is_ascii_digit());
-    written.iter().all(u8::is_ascii_digit) || groups.all(|group| group.len() <= GROUP_DIGITS_MAX)
+/// Pages that are copied from often have a space that does not break.
+const fn is_space(character: char) -> bool {
+    matches!(character, ' ' | '\u{a0}' | '\u{202f}')
+}
+
+const fn is_separator(character: char) -> bool {
+    is_space(character) || character == '-'
+}
+
+/// Returns the length in bytes of the groups of digits with which `text` begins.
+fn run_length(text: &str) -> usize {
+    let mut length = 0;
+    for (at, character) in text.char_indices() {
+        if character.is_ascii_digit() {
+            length = at + 1;
+        } else if at > length || !is_separator(character) {
+            break;
+        }
+    }
+    length
+}
+
+/// True if a run of digit groups, which stands between `before` and `after`, has a card number.
+fn run_has_card(before: &str, run: &str, after: &str) -> bool {
+    let is_word_part = |character: char| character.is_alphanumeric() || character == '_';
+    // The run may continue an id or an IBAN, a phone number, or a decimal number.
+    let is_continuation = before.ends_with(is_word_part)
+        || before.ends_with('+')
+        || before.strip_suffix('.').is_some_and(|it| it.ends_with(|it: char| it.is_ascii_digit()));
+
+    // A last group that touches a letter belongs to that word.
+    let run = if after.starts_with(is_word_part) {
+        run.trim_end_matches(|it: char| it.is_ascii_digit()).trim_end_matches(is_separator)
+    } else {
+        run
+    };
+
+    let mut rest = run;
+    let mut digits_before = 0;
+    for word in run.split(is_space) {
+        // Trying every start would find a card number in most long lists of short numbers.
+        let may_begin_groups = !is_continuation && digits_before <= LEADING_DIGITS_MAX;
+        let stands_alone = digits_before > 0 && !word.contains('-');
+        if (may_begin_groups && begins_with_card(rest))
+            || (stands_alone && is_valid_number(word.as_bytes()))
+        {
+            return true;
+        }
+
+        digits_before += word.len();
+        rest = rest[word.len()..].trim_start_matches(is_space);
+    }
+    false
+}
+
+/// True if the first groups of `run` are a card number. It is ungrouped, or in groups as short as a card number's, which
+/// excludes UUIDs. One UUID in 17,000 has a run of digits that passes Luhn's check, and a request can have a thousand.
+fn begins_with_card(run: &str) -> bool {
+    let mut groups = run.split(is_separator).peekable();
+    let first = groups.next().unwrap_or_default();
+    if first.len() > GROUP_DIGITS_MAX {
+        return is_valid_number(first.as_bytes());
+    }
+
+    let mut digits = first.to_owned();
+    while let Some(group) = groups.next_if(|group| group.len() <= GROUP_DIGITS_MAX) {
+        digits.push_str(group);
+        if digits.len() > DIGITS_MAX {
+            break;
+        }
+
+        // Digits that are grouped unlike any card count only if they are all that is there.
+        let is_whole_run = groups.peek().is_none();
+        let is_like_card =
+            first.len() == FIRST_GROUP_DIGITS || (is_whole_run && digits.len() != DINERS_DIGITS);
+        if is_like_card && is_valid_number(digits.as_bytes()) {
+            return true;
+        }
+    }
+    false
 }
 
 /// True if the whole of `text` is a card number. This check has fewer false positives in texts with many ids.
@@ -90,17 +158,25 @@ fn is_valid_number(written: &[u8]) -> bool {
         && passes_luhn_check(digits())
 }
 
-/// True if a card may begin with the four digits of `prefix`, and have this many digits. Only ranges that issuers have
-/// left nearly unused are excluded, since a list of all issuers would soon be out of date.
+/// True if a card may begin with the four digits of `prefix`, and have this many digits. Only the well-known ranges are
+/// listed, since a list of all issuers would soon be out of date.
 const fn may_be_issued(prefix: u16, length: usize) -> bool {
     match prefix {
         // International phone numbers begin with 0.
         0..=999 => false,
         // Indonesia's GPN.
-        1946 => length > DIGITS_MIN,
+        1946 => length > DINERS_DIGITS,
         // Unix times and ids that are made from them begin with 1, and dates with 20.
         1000..=2199 => length == UATP_DIGITS,
-        _ => true,
+        // American Express.
+        3400..=3499 | 3700..=3799 => length == 15,
+        // Diners Club.
+        3000..=3099 | 3600..=3699 | 3800..=3999 => length == DINERS_DIGITS || length >= 16,
+        // Visa.
+        4000..=4999 => length == 13 || length >= 16,
+        // Maestro, whose lengths vary, shares these with Discover and UnionPay.
+        5000..=5099 | 5600..=6999 => length != DINERS_DIGITS,
+        _ => length >= 16,
     }
 }
 
@@ -133,6 +209,16 @@ mod tests {
             "2223003122003222",
             "122000000000003",
             "1946000000000005",
+            "3622 720627 1667",
+            "4242 4242 4242 4242 12/29",
+            "4242424242424242 12 29 123",
+            "4242424242424242-1229",
+            "4242 4242 4242 4242 12th of May",
+            "12/29 123 4242 4242 4242 4242",
+            "order A1234567890 4242424242424242",
+            "Card no.4242424242424242",
+            "«4242\u{a0}4242\u{a0}4242\u{a0}4242»",
+            "42 42 42 42 42 42 42 42",
         ] {
             assert!(contains_card_number(text), "{text}");
         }
@@ -152,6 +238,10 @@ mod tests {
             "0049 170 123 45 60",
             "1800000000000000",
             "20261124193008",
+            "73282932000074",
+            "SIRET 380 000 000 00006",
+            "0.4242424242424242",
+            "DE00 4242 4242 4242 4242 00",
         ] {
             assert!(!contains_card_number(text), "{text}");
         }

@@ -89,7 +89,9 @@ pub(super) fn scan(text: &str, cards: Cards, limit: ValueLimit) -> Result<(), Fo
                     }
                 }
 
-                let is_exempt = matches!(
+                // Some countries' tax numbers always pass Luhn's check.
+                let is_tax_id = depth == 1 && previous == "taxId";
+                let is_exempt_id = matches!(
                     (cards, previous),
                     (Cards::OutsideCodes, "code")
                         | (Cards::OutsideIds, "customer" | "reference" | "intent")
@@ -97,7 +99,8 @@ pub(super) fn scan(text: &str, cards: Cards, limit: ValueLimit) -> Result<(), Fo
                             Cards::OutsideResults,
                             "id" | "intent" | "key" | "reason" | "state" | "url"
                         )
-                ) && is_value();
+                );
+                let is_exempt = (is_tax_id || is_exempt_id) && is_value();
                 if !is_exempt && matches_card_number(raw, cards) {
                     return Err(Found::CardNumber(path_of(&levels[..=depth])));
                 }

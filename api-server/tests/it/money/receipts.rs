@@ -106,6 +106,11 @@ async fn seller_sets_legal_details_for_receipts() {
     http!(server, "organiser" PATCH path {"termsUrl": "javascript:alert(1)"} => 422 "invalid");
     http!(server, "organiser" PATCH path {"email": "nobody"} => 422 "invalid");
     http!(server, "organiser" PATCH path {"taxId": "a\nb"} => 422 "invalid");
+    // A French SIRET always passes Luhn's check, and the second begins like a Diners Club card.
+    for siret in ["73282932000074", "38000000000006", "SIRET 732 829 320 00074"] {
+        http!(server, "organiser" PATCH path {"taxId": siret} => .taxId == siret);
+    }
+    http!(server, "organiser" PATCH path {"address": "SIRET 732 829 320 00074"} => 200);
     http!(server, "organiser" PATCH path {"address": "x".repeat(1025)} => 422 "invalid");
     let legal = json!({"legalName": "Apex Ltd", "address": "1 Road\nGraz", "taxId": "ATU1"});
     http!(server, "organiser" PATCH path with legal => .name == "Apex", .address == "1 Road\nGraz");

@@ -85,3 +85,16 @@ async fn invalid_tokens_are_refused() {
             => 401 "not-signed-in", header["www-authenticate"] != null);
     }
 }
+
+#[tokio::test]
+async fn card_number_is_refused_whatever_is_written_beside_it() {
+    let server = Server::new();
+    for note in [
+        "4242 4242 4242 4242 12/29",
+        "4242424242424242 12 29 123",
+        "Card no.4242424242424242",
+        "12/29 4242 4242 4242 4242",
+    ] {
+        http!(server, "alice" POST "/bookings" {"note": note} => 422 "card-number-refused");
+    }
+}
