@@ -75,7 +75,9 @@ class Providers:
             case ["payment_intents", "pi_1"]:
                 pass
             case ["disputes", dispute]:
-                return self.intent | {"id": dispute, "payment_intent": "pi_1", "status": "lost", "reason": "fraudulent"}
+                withdrawal = {"amount": -self.intent["amount"], "currency": self.intent["currency"]}
+                outcome = {"status": "lost", "reason": "fraudulent", "balance_transactions": [withdrawal]}
+                return self.intent | outcome | {"id": dispute, "payment_intent": "pi_1"}
             case ["refunds"]:
                 return {"data": []}
             case _:

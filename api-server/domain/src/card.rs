@@ -11,7 +11,7 @@ use rowlock_client::imports::BarcodeHash;
 use rowlock_client::types::TicketId;
 use rowlock_proto::ErrorCode;
 
-use crate::movements::{chargebacks, refunds, voids_tickets};
+use crate::movements::{is_voided_by_chargeback, refunds};
 use crate::moves::{RefundKind, moved_to, was_moved};
 use crate::owner::{StoredOrder, buyer_email};
 use crate::places::{PlaceKind, places, ticket_item};
@@ -142,7 +142,7 @@ impl<'a> SeasonCard<'a> {
 
     /// True if a chargeback has made the tickets of its booking void.
     pub fn is_charged_back(&self) -> bool {
-        chargebacks(self.order).any(voids_tickets)
+        is_voided_by_chargeback(self.order)
     }
 
     /// The part of [`Self::verdict`] that the cluster does not check itself when it redeems the ticket.

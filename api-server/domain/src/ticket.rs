@@ -8,7 +8,7 @@ use rowlock_client::terms::{Day, EventTerms};
 use rowlock_client::types::{Booking, BookingState, Event, EventState, TicketId, UserId};
 use rowlock_proto::ErrorCode;
 
-use crate::movements::{standing_chargebacks, voids_tickets};
+use crate::movements::{is_voided_by_chargeback, standing_chargebacks};
 use crate::now::Now;
 use crate::places::{BookedPlace, places, ticket_item};
 use crate::status::TicketStatus;
@@ -318,7 +318,7 @@ impl<'a> Ticket<'a> {
         !self.is_issued()
             || self.context.is_cancelled
             || self.is_void_for_good()
-            || standing_chargebacks(self.booking).any(voids_tickets)
+            || is_voided_by_chargeback(self.booking)
     }
 
     fn is_void_for_good(&self) -> bool {

@@ -16,6 +16,8 @@ const PROVIDER_TIME_MAX: Duration = Duration::from_secs(8);
 /// P6: it is shorter than the pause between two of Stripe's hourly keys. Otherwise a refund that began before staff paid
 /// it themselves could go on under the next hour's key.
 const OPERATION_TIME_MAX: Duration = Duration::from_secs(45);
+/// Time that callers are told to wait for an operator to grant a permission.
+const FORBIDDEN_PAUSE: Duration = Duration::from_secs(60);
 /// PayPal keeps 127 characters of a description, and Stripe more.
 pub const DESCRIPTION_BYTES_MAX: usize = 127;
 
@@ -106,20 +108,10 @@ pub struct IntentChain {
 pub struct Dispute {
     pub id: String,
     pub intent: String,
-    /// Disputed amount in minor units.
-    pub amount: u64,
+    /// The money that the dispute has taken from the seller by now, in minor units of the charge. It leaves out fees, and
+    /// the seller's refunds that have ended the dispute. It can rise and fall.
+    pub taken: u64,
     pub reason: String,
-    pub state: DisputeState,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DisputeState {
-    /// No money has moved.
-    Inquiry,
-    /// The bank has taken the money back, but the dispute may still be won.
-    Withdrawn,
-    /// The money was returned to the shop.
-    Won,
 }
 
 /// The refunds of a charged intent, as the provider records them.
@@ -200,6 +192,11 @@ pub struct Entry {
 }
 
 impl Entry {
+    /// True if the refund pays one that a booking has decided, whose key is `BOOKING:refund:NUMBER`.
+    pub(crate) fn is_requested_by_us(&self) -> bool {
+        self.name.contains(":refund:")
+    }
+
     /// Returns the cause of a failed refund, for staff.
     pub fn failure(&self) -> &str {
         if self.failure_reason.is_empty() { "refund_failed" } else { &self.failure_reason }
@@ -328,6 +325,19 @@ pub struct Failure {
 impl Error {
     pub const fn no_response(detail: String) -> Self {
         Self::NoResponse(Failure { status: None, detail })
+    }
+
+    /// Logs the `permission` that is missing, if the provider has forbidden a call. The error then becomes `Down`, since
+    /// the provider answers: repeated webhooks would otherwise open the circuit breaker, and stop all sales.
+    pub(crate) fn naming_permission(self, permission: &str) -> Self {
+        if !matches!(self, Self::NoResponse(Failure { status: Some(403), .. })) {
+            return self;
+        }
+        tracing::error!(
+            permission,
+            "the payment provider forbids a call; grant this permission there"
+        );
+        Self::Down(FORBIDDEN_PAUSE)
     }
 
     pub(crate) fn of_status(status: u16, detail: &str) -> Self {

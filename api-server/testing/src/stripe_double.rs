@@ -302,10 +302,24 @@ impl Psp {
         });
     }
 
-    /// Opens or closes a dispute with the given status, and records its webhook event.
+    /// Opens or closes a dispute with the given status and the money that usually moves with it.
     pub fn dispute(&self, id: &str, intent: &str, amount: u64, status: &str) {
+        let whole = i64::try_from(amount).expect("the amount of a test is small");
+        let moved = match status {
+            "needs_response" | "under_review" | "lost" => vec![-whole],
+            "won" => vec![-whole, whole],
+            _ => Vec::new(),
+        };
+        self.dispute_moving(id, intent, amount, status, &moved);
+    }
+
+    /// Sets a dispute with the amounts of its balance transactions, and records its webhook event.
+    pub fn dispute_moving(&self, id: &str, intent: &str, amount: u64, status: &str, moved: &[i64]) {
+        let transactions: Vec<Value> =
+            moved.iter().map(|amount| json!({"amount": amount, "currency": "usd"})).collect();
         let dispute = json!({"id": id, "object": "dispute", "payment_intent": intent,
-            "amount": amount, "reason": "fraudulent", "status": status, "charge": "ch_1"});
+            "amount": amount, "currency": "usd", "reason": "fraudulent", "status": status,
+            "charge": "ch_1", "balance_transactions": transactions});
         self.with_ledger(|ledger| {
             let kind = match ledger.disputes.contains_key(id) {
                 false => "charge.dispute.created",
@@ -800,7 +814,7 @@ fn list_page(mut all: Vec<Value>, query: &Fields) -> Reply {
     let after =
         query.get("starting_after").and_then(|id| all.iter().position(|it| it["id"] == *id));
     let rest = all.split_off(after.map_or(0, |at| at + 1));
-    let size = if query.contains_key("created[gte]") { 2 } else { rest.len() };
+    let size = if query.contains_key("created[gte]") { 2 } else { 100 };
     let page: Vec<_> = rest.iter().take(size).collect();
     (200, json!({"object": "list", "data": page, "has_more": rest.len() > size}))
 }

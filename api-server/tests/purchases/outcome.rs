@@ -64,6 +64,9 @@ fn check_state(cell: Cell) -> Result<(), Exclusion> {
         State::Archived | State::AllSent if cell.is_single() => {
             Err("the buyer would have no ticket left")
         }
+        State::Disputed if cell.is_single() => {
+            Err("the whole price would void the tickets, as the operation Chargeback does")
+        }
         State::Sent | State::AllSent | State::TakenBack => require_link(cell),
         State::SteppedOut => exclude_if(
             !matches!(cell.operation, CorrectAddress | NewCodes | Resend),
@@ -132,16 +135,10 @@ fn check_operation(cell: Cell) -> Result<(), Exclusion> {
         CorrectWhileVoid if cell.channel == Channel::Account => {
             Err("staff can't correct an account's address")
         }
-        Chargeback | CorrectWhileVoid => {
-            exclude_if(
-                cell.entry == Entry::ViaMoved,
-                "the bank knows only the bookings that it paid",
-            )?;
-            exclude_if(
-                cell.is_single() && cell.state == State::Disputed,
-                "nothing is left to dispute",
-            )
-        }
+        Chargeback | CorrectWhileVoid => exclude_if(
+            cell.entry == Entry::ViaMoved,
+            "the bank knows only the bookings that it paid",
+        ),
     }
 }
 

@@ -7,6 +7,7 @@ use api_base::problem::Problem;
 use api_base::time;
 use api_documents::tickets::{self, Payload};
 use api_domain::card::CardRefusal;
+use api_domain::movements::is_voided_by_chargeback;
 use api_domain::moves::was_moved;
 use api_domain::places::{PlaceKind, ticket_item, ticket_type_name};
 use api_domain::purchase::DateCommand;
@@ -224,6 +225,13 @@ async fn earlier_scans(
 async fn admit(call: &Call, scan: DoorScan<'_>) -> Result<StaffTicket, Problem> {
     let Call { app, caller, request } = call;
     let (Payload { ticket: id, version, .. }, booking) = resolve_scan(call, scan).await?;
+
+    // The cluster does not check whether chargebacks have taken the whole price.
+    if is_voided_by_chargeback(&booking) {
+        let place = Some(id.item().into());
+        return Err(Box::pin(explain_move(app, booking.id, place, Refusal::Void.into())).await);
+    }
+
     let admitted = app.inventory.redeem_ticket(
         booking.id,
         id.item().into(),

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api_base::problem::Problem;
 use api_documents::tickets::Payload;
+use api_domain::movements::is_voided_by_chargeback;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use rowlock_client::Position;
 use rowlock_client::doors::{Scan, ScanOutcome};
@@ -19,6 +20,10 @@ use crate::request::Request;
 
 /// Maximum concurrent booking lookups.
 const CONCURRENT_LOOKUPS_MAX: usize = 16;
+/// A version that no ticket has. The cluster does not check whether chargebacks have taken a ticket's whole price, so
+/// such a ticket's scan is sent with this one. The cluster then recognises a repeat, or else records a conflict without
+/// using up the ticket.
+const VOID_VERSION: u32 = u32::MAX;
 
 #[derive(Clone, Copy, Debug)]
 pub struct UploadedScan<'a> {
@@ -59,11 +64,15 @@ pub async fn merge(
             } else if names_old_seat(&stub, booking) {
                 verdict.outcome = ScanOutcome::Replaced;
             } else {
+                let is_void = is_voided_by_chargeback(booking);
+                if is_void {
+                    verdict.outcome = ScanOutcome::Void;
+                }
                 let scan = Scan {
                     key: Request::of_scan(&caller.subject, scan.id).key(),
                     booking: booking.id,
                     place: stub.ticket.item().into(),
-                    version: stub.version,
+                    version: if is_void { VOID_VERSION } else { stub.version },
                     door: scan.door.to_owned(),
                     seen_ms: scan.seen_ms,
                 };
@@ -79,7 +88,10 @@ pub async fn merge(
     let merged = app.inventory.merge_scans(event, scans, caller.user, request.key()).await;
     let merged = merged.map_err(|error| Problem::of_event(error, event))?;
     for (index, outcome) in indexes.into_iter().zip(merged.value) {
-        verdicts[index].outcome = outcome;
+        let verdict = &mut verdicts[index];
+        if verdict.outcome != ScanOutcome::Void || outcome == ScanOutcome::Repeat {
+            verdict.outcome = outcome;
+        }
     }
     Ok((verdicts, Some(merged.at)))
 }

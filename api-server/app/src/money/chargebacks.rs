@@ -71,12 +71,12 @@ pub async fn reverse(
     done.map_err(|error| Problem::of_booking(error, booking))
 }
 
-async fn read(app: &App, id: BookingId) -> Result<Purchase, Error> {
+pub(crate) async fn read(app: &App, id: BookingId) -> Result<Purchase, Error> {
     Box::pin(settled_purchase(app, app.inventory.order(id).await?.value)).await
 }
 
 /// Applies a change, and returns booking `id`.
-async fn apply(
+pub(crate) async fn apply(
     app: &App,
     id: BookingId,
     change: PurchaseChange,
@@ -143,7 +143,7 @@ async fn mark_parts(
 }
 
 /// Reverses all parts of a chargeback, and returns booking `id`.
-pub(crate) async fn unmark(
+async fn unmark(
     app: &App,
     id: BookingId,
     reference: &str,

@@ -11,7 +11,10 @@ use api_base::email::Email;
 use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_base::{money, time};
-use api_domain::movements::{chargebacks, refunds, standing_chargebacks, voids_tickets};
+use api_domain::movements::{
+    chargebacks, is_voided_by, is_voided_by_chargeback, lifted_at, refunds, standing_chargebacks,
+    voids_tickets,
+};
 use api_domain::owner::{Owner, StoredOrder};
 use api_domain::purchase::has_links;
 use api_domain::ticket::Ticket;
@@ -264,9 +267,9 @@ impl DisputedDates {
 
             dates.is_announced |= match is_reversal {
                 true => !is_earlier,
-                false => is_earlier && has_part(other, reference),
+                false => is_earlier && has_part(other, reference) && is_voided_by_chargeback(other),
             };
-            if !is_reversal || !chargebacks(other).any(voids_tickets) {
+            if !is_reversal || !is_voided_by_chargeback(other) {
                 let (order, event) = (other.clone(), Event::clone(&event));
                 dates.others.push(PersonsDate { order, event, trigger, person, can_sign_in });
             }
@@ -276,14 +279,14 @@ impl DisputedDates {
 }
 
 fn reference_of(order: &Booking, trigger: Trigger) -> Option<&str> {
-    let reversed_ms = match trigger {
-        Trigger::Disputed { .. } => None,
-        Trigger::Reinstated { at_ms, .. } => Some(at_ms),
-        _ => return None,
+    let meant = match trigger {
+        Trigger::Disputed { .. } => {
+            chargebacks(order).filter(|part| voids_tickets(order, part)).last()
+        }
+        Trigger::Reinstated { at_ms, .. } => lifted_at(order, at_ms),
+        _ => None,
     };
-    let meant =
-        chargebacks(order).filter(|part| part.order.void && part.reversed_ms == reversed_ms);
-    Some(&meant.last()?.order.reference)
+    Some(&meant?.order.reference)
 }
 
 fn has_part(order: &Booking, reference: &str) -> bool {
@@ -292,9 +295,8 @@ fn has_part(order: &Booking, reference: &str) -> bool {
 
 /// Returns those whose tickets become valid when the booking's part of a chargeback is reversed.
 fn holders_after_reversal(order: &Booking, reference: &str) -> BTreeSet<UserId> {
-    let stays_void =
-        chargebacks(order).any(|part| voids_tickets(part) && part.order.reference != reference);
-    if stays_void || !has_part(order, reference) {
+    let others = standing_chargebacks(order).filter(|part| part.order.reference != reference);
+    if is_voided_by(order, others) || !has_part(order, reference) {
         return BTreeSet::new();
     }
     Ticket::as_stored(order).filter(Ticket::has_code).map(|ticket| ticket.holder()).collect()

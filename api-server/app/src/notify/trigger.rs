@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
-use api_domain::movements::{self, Refund, chargebacks, voids_tickets};
+use api_domain::movements::{self, Refund, is_voided_by, lifted_at, standing_chargebacks};
 use api_domain::moves::{RefundKind, moved_to, refund_kind};
 use api_domain::owner::{Owner, StoredOrder};
 use api_domain::purchase::is_part_key;
@@ -18,6 +18,7 @@ use rowlock_client::types::{
 };
 use rowlock_client::waitlist::WaitlistChange;
 use rowlock_client::{CLUSTER, exchange, imports, moves, plan_changes, seasons};
+use rowlock_proto::shard::hash64;
 use serde::{Deserialize, Serialize};
 
 use super::people::Person;
@@ -48,8 +49,13 @@ pub enum Trigger {
     Rescheduled(Reschedule),
     /// Tickets were exchanged, renewed, passed on, made void or taken back.
     Changed(TicketChange),
-    /// A chargeback has made the tickets void.
-    Disputed { revision: u64 },
+    /// A chargeback may have made the tickets void.
+    Disputed {
+        revision: u64,
+        /// The hash of its reference, if it voids them only by completing the whole price.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        completing: Option<u64>,
+    },
     /// A chargeback was reversed.
     Reinstated { revision: u64, at_ms: u64 },
 }
@@ -250,8 +256,9 @@ fn booking_trigger(change: &Change) -> Option<(BookingId, Trigger)> {
             (booking, Trigger::PaidBack { refund: *refund })
         }
         ChangeKind::RefundOwed { booking, .. } => (booking, Trigger::TooLate),
-        ChangeKind::Money { booking, change: MoneyChange::ChargedBack(order) } if order.void => {
-            (booking, Trigger::Disputed { revision: change.revision })
+        ChangeKind::Money { booking, change: MoneyChange::ChargedBack(order) } => {
+            let completing = (!order.void).then(|| hash64(order.reference.as_bytes()));
+            (booking, Trigger::Disputed { revision: change.revision, completing })
         }
         ChangeKind::Money { booking, change: MoneyChange::ChargebackReversed { .. } } => {
             (booking, Trigger::Reinstated { revision: change.revision, at_ms: change.time_ms })
@@ -367,12 +374,14 @@ impl Trigger {
             Self::Rescheduled(Reschedule { at_ms, to_ms, .. }) => {
                 is_sold && order.confirmed_ms <= at_ms && event.spec.date_ms == to_ms
             }
-            Self::Disputed { .. } => is_sold && chargebacks(order).any(voids_tickets),
+            Self::Disputed { completing: None, .. } => {
+                is_sold && standing_chargebacks(order).any(|it| it.order.void)
+            }
+            Self::Disputed { completing: Some(hash), .. } => {
+                is_sold && has_completed_price(order, hash)
+            }
             Self::Reinstated { at_ms, .. } => {
-                let mut voiding = chargebacks(order).filter(|it| it.order.void);
-                is_sold
-                    && !are_tickets_withheld(order)
-                    && voiding.any(|it| it.reversed_ms == Some(at_ms))
+                is_sold && !are_tickets_withheld(order) && lifted_at(order, at_ms).is_some()
             }
         }
     }
@@ -417,13 +426,22 @@ impl Trigger {
             Self::Refunded { refund, .. } => format!("refund-{id}-{refund}"),
             Self::PaidBack { refund } => format!("paid-back-{id}-{refund}"),
             Self::Changed(change) => change.dedup_key(booking),
-            Self::Disputed { revision } => format!("disputed-{id}-{revision}"),
+            Self::Disputed { revision, .. } => format!("disputed-{id}-{revision}"),
             Self::Reinstated { revision, .. } => format!("reinstated-{id}-{revision}"),
             Self::TooLate => format!("too-late-{id}"),
             Self::Rescheduled(Reschedule { revision, .. }) => format!("moved-{id}-{revision}"),
         };
         if recipient == booking.user { name } else { format!("{name}-{recipient}") }
     }
+}
+
+/// True if the tickets are void with the standing chargeback whose reference has this hash, and not with those before it.
+/// So several chargebacks that add up to the price cause one email.
+fn has_completed_price(order: &Booking, hash: u64) -> bool {
+    let position =
+        standing_chargebacks(order).position(|it| hash64(it.order.reference.as_bytes()) == hash);
+    let voids = |count: usize| is_voided_by(order, standing_chargebacks(order).take(count));
+    position.is_some_and(|earlier| !voids(earlier) && voids(earlier + 1))
 }
 
 /// True if the refund paid for the new order of a move.

@@ -6,11 +6,12 @@ use api_base::i18n::{Language, t};
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::time;
+use api_documents::tickets::pass_period::PassPeriod;
 use api_documents::tickets::pdf::PageSize;
 use api_documents::tickets::printed::PrintedTicket;
 use api_documents::tickets::wallet::PassDetails;
 use api_documents::tickets::{self, RenderError, apple};
-use api_domain::movements::{standing_chargebacks, voids_tickets};
+use api_domain::movements::is_voided_by_chargeback;
 use api_domain::status::TicketStatus;
 use api_domain::ticket::{Action, Refusal, Ticket, last_holder};
 use rowlock_client::types::{Booking, Event, EventState, TicketId};
@@ -148,7 +149,7 @@ impl<'a> Job<'a> {
 pub fn why_no_code(event: &Event, booking: &Booking) -> (TicketStatus, &'static str) {
     let reason = if event.state == EventState::Cancelled {
         t!("the ticket is no longer valid, because the event has been cancelled")
-    } else if standing_chargebacks(booking).any(voids_tickets) {
+    } else if is_voided_by_chargeback(booking) {
         t!(
             "the ticket is no longer valid, because its payment was disputed; please contact the organiser"
         )
@@ -281,11 +282,11 @@ pub async fn wallet_pass(
 }
 
 pub(super) async fn apple_pass(app: &App, details: PassDetails<'_>) -> Result<Download, Problem> {
-    let PassDetails { event, starts, ends, version, printed } = details;
+    let PassDetails { event, period, has_own_days, version, printed } = details;
     let (signer, name, printed) = (app.clone(), &printed.ticket, printed.clone());
     let sign = move || {
         let wallet = signer.apple_wallet.as_ref().ok_or_else(|| not_set_up("apple-wallet"))?;
-        let details = PassDetails { event, starts, ends, version, printed: &printed };
+        let details = PassDetails { event, period, has_own_days, version, printed: &printed };
         wallet.pass(&details, Duration::from_millis(time::now_ms())).map_err(|error| {
             tracing::error!(%error, "failed to create an Apple Wallet pass");
             Problem::internal()
@@ -316,11 +317,13 @@ fn wallet_details<'a>(
 ) -> PassDetails<'a> {
     let (event, days) = (&printer.event, printer.days.of([place]));
     let local = |ms| time::local_rfc3339(ms, &event.spec.time_zone);
-    let attendances = days.attendances(event);
-    let starts = local(attendances.first().map_or(event.spec.date_ms, |it| it.starts_ms));
-    let last = attendances.last().filter(|_| !days.is_whole_event());
-    let ends = last.map(|it| local(it.starts_ms.saturating_add(it.duration_ms)));
-    PassDetails { event: event.id.to_string(), starts, ends, version: place.version(), printed }
+    PassDetails {
+        event: event.id.to_string(),
+        period: PassPeriod::new(&days.attendances(event), local),
+        has_own_days: !days.is_whole_event(),
+        version: place.version(),
+        printed,
+    }
 }
 
 fn render_failed(error: RenderError) -> Problem {

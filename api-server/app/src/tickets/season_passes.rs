@@ -2,7 +2,9 @@
 
 use api_base::problem::Problem;
 use api_base::query::Query;
+use api_base::ticket_days::Attendance;
 use api_base::time;
+use api_documents::tickets::pass_period::PassPeriod;
 use api_documents::tickets::wallet::PassDetails;
 use rowlock_client::ledger::Ledger;
 use rowlock_client::types::{Booking, Event};
@@ -54,11 +56,16 @@ pub async fn pass(
     }
 
     let local = |ms| time::local_rfc3339(ms, &first.spec.time_zone);
+    let attendances: Vec<_> = card
+        .dates
+        .iter()
+        .map(|date| Attendance { starts_ms: date.spec.date_ms, duration_ms: date.life.lasts_ms })
+        .collect();
     let details = PassDetails {
         // Google shows the same period on all passes of one event, and late subscribers have a shorter one.
         event: format!("{}.{}.{}", season.ticket.record.season, first.id, last.id),
-        starts: local(first.spec.date_ms),
-        ends: Some(local(last.spec.date_ms.saturating_add(last.life.lasts_ms))),
+        period: PassPeriod::new(&attendances, local),
+        has_own_days: true,
         version: card.version,
         printed: &printed,
     };

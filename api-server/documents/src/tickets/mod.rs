@@ -14,6 +14,7 @@ pub mod apple;
 pub mod calendar;
 mod grid;
 mod keyboards;
+pub mod pass_period;
 pub mod pdf;
 mod picture;
 pub mod printed;

@@ -21,6 +21,7 @@ use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
+use super::pass_period::PassPeriod;
 use super::printed::PrintedTicket;
 
 const SAVE_URL: &str = "https://pay.google.com/gp/v/save/";
@@ -96,11 +97,9 @@ impl std::fmt::Debug for Wallet {
 #[derive(Debug)]
 pub struct PassDetails<'a> {
     pub event: String,
-    /// Start of the event or of the ticket's first day, as RFC 3339 in the venue's time zone. Wallets show this local
-    /// time unchanged.
-    pub starts: String,
-    /// End of the ticket's last day, in the same form. `None` if the ticket is not limited to days.
-    pub ends: Option<String>,
+    pub period: PassPeriod,
+    /// True if the pass is for certain days or dates, and not for one whole event.
+    pub has_own_days: bool,
     pub version: u32,
     pub printed: &'a PrintedTicket,
 }
@@ -238,16 +237,17 @@ impl Wallet {
     /// Google keeps dates in the class, so each ticket type with days has a class of its own.
     fn class_id(&self, details: &PassDetails<'_>) -> String {
         let id = format!("{}.{}", self.issuer, details.event);
-        match details.ends {
-            Some(_) => format!("{id}.{:016x}", hash64(details.printed.ticket_type.as_bytes())),
-            None => id,
+        if details.has_own_days {
+            format!("{id}.{:016x}", hash64(details.printed.ticket_type.as_bytes()))
+        } else {
+            id
         }
     }
 
     fn class_json(&self, details: &PassDetails<'_>) -> Value {
         let printed = details.printed;
-        let mut dates = json!({"start": details.starts});
-        if let Some(ends) = &details.ends {
+        let mut dates = json!({"start": details.period.starts});
+        if let Some(ends) = &details.period.ends {
             dates["end"] = json!(ends);
         }
         json!({

@@ -8,6 +8,7 @@ mod fixture;
 use std::process::Command;
 
 use rowlock_api_server_documents::tickets::apple::AppleWallet;
+use rowlock_api_server_documents::tickets::pass_period::PassPeriod;
 use rowlock_api_server_documents::tickets::printed::PrintedTicket;
 use rowlock_api_server_documents::tickets::wallet::PassDetails;
 

@@ -5,6 +5,7 @@
 
 mod breakdown;
 mod decision;
+mod voiding;
 
 use std::ops::Deref;
 
@@ -16,6 +17,7 @@ use rowlock_client::types::{
 
 pub use self::breakdown::{Amounts, Breakdown, Category, Entry, breakdown, share_out};
 pub use self::decision::{Decision, decisions, portion};
+pub use self::voiding::{is_voided_by, is_voided_by_chargeback, lifted_at, voids_tickets};
 use crate::legacy::{self, RefundCause};
 use crate::status::{RefundPayer, RefundStatus};
 
@@ -233,14 +235,5 @@ pub fn chargebacks(booking: &Booking) -> impl Iterator<Item = &Chargeback> {
 
 /// Returns the chargebacks that were not reversed.
 pub fn standing_chargebacks(booking: &Booking) -> impl Iterator<Item = &Chargeback> {
-    chargebacks(booking).filter(|it| stands(it))
-}
-
-const fn stands(chargeback: &Chargeback) -> bool {
-    chargeback.reversed_ms.is_none()
-}
-
-/// True if the order's tickets are void now because of this chargeback.
-pub const fn voids_tickets(chargeback: &Chargeback) -> bool {
-    chargeback.order.void && stands(chargeback)
+    chargebacks(booking).filter(|it| it.reversed_ms.is_none())
 }

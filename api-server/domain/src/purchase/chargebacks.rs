@@ -18,9 +18,9 @@ impl Purchase {
     /// True while chargebacks void the tickets, or have taken all money that was not paid back.
     pub fn is_charged_back(&self) -> bool {
         let holders = self.holders();
-        let mut chargebacks = self.bookings().flat_map(|order| movements::chargebacks(order));
+        let mut standing = self.bookings().flat_map(|order| movements::standing_chargebacks(order));
 
-        chargebacks.any(movements::voids_tickets)
+        standing.any(|chargeback| chargeback.order.void)
             || (holders.iter().any(|holder| holder.charged_back() > 0)
                 && holders.iter().all(|holder| holder.kept() == 0))
     }

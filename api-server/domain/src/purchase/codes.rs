@@ -11,7 +11,7 @@ use rowlock_client::types::{Booking, BookingId, Buyer, TicketId, UserId};
 use rowlock_proto::version::ClusterVersion;
 
 use super::{Actor, Command, DateCommand, Purchase, PurchaseChange, Step};
-use crate::movements::{chargebacks, voids_tickets};
+use crate::movements::is_voided_by_chargeback;
 use crate::order::Order;
 use crate::owner::{Owner, StoredOrder, buyer_email};
 use crate::ticket::{Action, Ticket, are_tickets_withheld};
@@ -165,7 +165,7 @@ impl Purchase {
 /// cluster's rule of this name, it leaves out a ticket whose visitor is inside, because no command replaces that code.
 fn may_still_admit(ticket: &Ticket<'_>) -> bool {
     let booking = ticket.booking;
-    let is_barred = are_tickets_withheld(booking) || chargebacks(booking).any(voids_tickets);
+    let is_barred = are_tickets_withheld(booking) || is_voided_by_chargeback(booking);
     if is_barred {
         let is_voided = booking.extras.voids.iter().any(|void| void.place == ticket.place.number);
         return ticket.is_issued() && !is_voided && !ticket.is_inside();

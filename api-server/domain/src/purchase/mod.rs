@@ -18,6 +18,7 @@ mod change;
 mod chargeback_shifts;
 mod chargebacks;
 mod codes;
+mod disputes;
 mod pending;
 mod remaining;
 mod walk;

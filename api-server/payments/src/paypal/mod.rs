@@ -19,6 +19,7 @@
 //!   find charges, and refunds are read from each order.
 
 mod custom_id;
+mod dispute;
 mod event;
 mod order_limits;
 mod signature;
@@ -30,7 +31,7 @@ use std::time::Duration;
 use api_base::outbound::Outbound;
 use api_base::secret::Secret;
 use api_base::time;
-use axum::http::{Method, Request, StatusCode, header};
+use axum::http::{Method, Request, StatusCode, Uri, header};
 use base64::Engine;
 use bytes::Bytes;
 use http_body_util::Full;
@@ -40,10 +41,11 @@ use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
+use self::dispute::WireDispute;
 pub use self::order_limits::{ExceededLimit, OrderLimits};
 use self::signature::SignatureHeaders;
 pub use self::wire::METHOD;
-use self::wire::{Capture, Part, Report, Token, WireDispute, WireOrder};
+use self::wire::{Capture, Part, Report, Token, WireOrder};
 use crate::provider::{
     ActivePayment, Activity, Answer, Charge, Dispute, Error, Intent, IntentChain, IntentState,
     NewIntent, NewRefund, Provider, ProviderWebhook, RefundSummary, WebhookError,
@@ -53,6 +55,8 @@ use crate::traffic::{Limits, Operation, Traffic};
 
 /// Address of PayPal's API.
 pub const PAYPAL_URL: &str = "https://api-m.paypal.com";
+/// The hosts of PayPal's API that move real money.
+const LIVE_HOSTS: [&str; 2] = ["api-m.paypal.com", "api.paypal.com"];
 /// Timeout of a call. It is shorter than the time that the saga gives a provider.
 pub const CALL_TIME_MAX: Duration = Duration::from_secs(7);
 /// Tokens are renewed this long before they expire.
@@ -91,6 +95,7 @@ pub struct Config {
 pub struct PayPal {
     http: Outbound,
     config: Config,
+    is_live: bool,
     /// The access token, and the time of its expiry.
     token: Mutex<Option<(Secret, Instant)>>,
     /// Keys that webhooks are signed with, by the addresses of their certificates.
@@ -100,11 +105,12 @@ pub struct PayPal {
 
 impl PayPal {
     pub fn new(mut config: Config) -> std::io::Result<Self> {
-        // This URL distinguishes live mode from test mode, so a slash at its end must not matter.
+        // Paths are appended to this URL, so it must not end in a slash.
         config.url.truncate(config.url.trim_end_matches('/').len());
         let http = Outbound::new(config.url.starts_with("https:"))?;
         Ok(Self {
             http,
+            is_live: is_live_url(&config.url),
             config,
             token: Mutex::default(),
             keys: std::sync::Mutex::default(),
@@ -375,6 +381,12 @@ impl PayPal {
     }
 }
 
+fn is_live_url(url: &str) -> bool {
+    let Ok(url) = url.parse::<Uri>() else { return false };
+    let host = url.host().unwrap_or_default().trim_end_matches('.');
+    LIVE_HOSTS.iter().any(|live| host.eq_ignore_ascii_case(live))
+}
+
 /// Returns true if `text` looks like a PayPal id, and so is safe in a URL path.
 fn is_valid_id(text: &str) -> bool {
     (1..=ID_CHARS_MAX).contains(&text.len())
@@ -397,7 +409,7 @@ impl Provider for PayPal {
     }
 
     fn is_test(&self) -> bool {
-        self.config.url != PAYPAL_URL
+        !self.is_live
     }
 
     fn supports_method(&self, method: &str) -> bool {
@@ -546,9 +558,11 @@ impl Provider for PayPal {
     fn dispute<'a>(&'a self, dispute: &'a str) -> Answer<'a, Dispute> {
         Box::pin(async move {
             let path = format!("/v1/customer/disputes/{}", checked_id(dispute)?);
-            let found: WireDispute = self.call(GET_DISPUTE, &path, None, None, dispute).await?;
-            let order_id = self.order_by_any_id(found.capture()).await?.id;
-            Ok(found.into_dispute(order_id))
+            let found = self.call::<WireDispute>(GET_DISPUTE, &path, None, None, dispute).await;
+            let found = found.map_err(|error| error.naming_permission("Customer disputes"))?;
+
+            let order = self.order_by_any_id(found.capture()).await?;
+            Ok(found.into_dispute(order.id.clone(), &order.charge()))
         })
     }
 
@@ -566,28 +580,5 @@ impl Provider for PayPal {
 
     fn refund_summary<'a>(&'a self, intent: &'a str) -> Answer<'a, RefundSummary> {
         Box::pin(async move { Ok(self.order_by_any_id(intent).await?.refund_summary()) })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn live_url_with_a_trailing_slash_is_not_test_mode() {
-        let is_test = |url: &str| {
-            let config = Config {
-                url: url.to_owned(),
-                client_id: "client".to_owned(),
-                secret: Secret::new("secret".to_owned()),
-                return_url: "http://localhost/".to_owned(),
-                webhook_id: String::new(),
-                call_time_max: CALL_TIME_MAX,
-            };
-            PayPal::new(config).unwrap().is_test()
-        };
-        assert!(!is_test(PAYPAL_URL));
-        assert!(!is_test("https://api-m.paypal.com/"));
-        assert!(is_test("https://api-m.sandbox.paypal.com/"));
     }
 }

@@ -9,8 +9,7 @@ use serde_json::{Value, json};
 
 use super::custom_id;
 use crate::provider::{
-    Action, Charge, Dispute, DisputeState, Entry, Error, Intent, IntentState, NewIntent,
-    RefundSummary,
+    Action, Charge, Entry, Error, Intent, IntentState, NewIntent, RefundSummary,
 };
 use crate::saga::NOT_CHARGEABLE;
 
@@ -63,13 +62,13 @@ struct Unit {
 }
 
 #[derive(Debug, Default, Deserialize)]
-struct Amount {
-    currency_code: String,
+pub(super) struct Amount {
+    pub(super) currency_code: String,
     value: String,
 }
 
 impl Amount {
-    fn minor(&self) -> u64 {
+    pub(super) fn minor(&self) -> u64 {
         money::Decimal::from_text(&self.value).minor(&self.currency_code).unwrap_or_default()
     }
 }
@@ -163,68 +162,6 @@ struct Related {
 impl Capture {
     pub(super) fn order(&self) -> &str {
         &self.supplementary_data.related_ids.order_id
-    }
-}
-
-#[derive(Debug, Deserialize)]
-pub(super) struct WireDispute {
-    dispute_id: String,
-    #[serde(default)]
-    disputed_transactions: Vec<Disputed>,
-    #[serde(default)]
-    reason: String,
-    status: String,
-    #[serde(default)]
-    dispute_amount: Amount,
-    #[serde(default)]
-    dispute_outcome: Decided,
-    #[serde(default)]
-    dispute_life_cycle_stage: String,
-}
-
-#[derive(Debug, Deserialize)]
-struct Disputed {
-    #[serde(default)]
-    seller_transaction_id: String,
-}
-
-#[derive(Debug, Default, Deserialize)]
-struct Decided {
-    #[serde(default)]
-    outcome_code: String,
-}
-
-impl WireDispute {
-    /// Returns the id of the disputed capture.
-    pub(super) fn capture(&self) -> &str {
-        self.disputed_transactions
-            .first()
-            .map_or("", |disputed| disputed.seller_transaction_id.as_str())
-    }
-
-    /// Converts PayPal's dispute to ours. `intent` is the id of the disputed capture's order.
-    pub(super) fn into_dispute(self, intent: String) -> Dispute {
-        // Before a claim, buyer and seller talk to each other, and PayPal withholds nothing.
-        let was_claimed = !matches!(self.dispute_life_cycle_stage.as_str(), "" | "INQUIRY");
-        let is_resolved = self.status == "RESOLVED";
-        let buyer_won = matches!(
-            self.dispute_outcome.outcome_code.as_str(),
-            "RESOLVED_BUYER_FAVOUR" | "ACCEPTED"
-        );
-
-        let state = match (is_resolved, buyer_won, was_claimed) {
-            (true, true, _) | (false, _, true) => DisputeState::Withdrawn,
-            (true, false, true) => DisputeState::Won,
-            (_, _, false) => DisputeState::Inquiry,
-        };
-
-        Dispute {
-            id: self.dispute_id,
-            intent,
-            amount: self.dispute_amount.minor(),
-            reason: self.reason.to_ascii_lowercase().chars().take(64).collect(),
-            state,
-        }
     }
 }
 
@@ -517,30 +454,6 @@ mod tests {
         };
         assert_eq!(action.redirect_url, "https://paypal.example/O1");
         assert!(matches!(state("MAGIC", &none), Err(Error::NoResponse(_))));
-    }
-
-    #[test]
-    fn dispute_withdraws_money_once_it_is_a_claim_or_lost() {
-        for (status, stage, outcome, expected) in [
-            ("OPEN", "INQUIRY", "", DisputeState::Inquiry),
-            ("WAITING_FOR_SELLER_RESPONSE", "CHARGEBACK", "", DisputeState::Withdrawn),
-            ("UNDER_REVIEW", "ARBITRATION", "", DisputeState::Withdrawn),
-            ("RESOLVED", "INQUIRY", "RESOLVED_BUYER_FAVOUR", DisputeState::Withdrawn),
-            ("RESOLVED", "INQUIRY", "CANCELED_BY_BUYER", DisputeState::Inquiry),
-            ("RESOLVED", "CHARGEBACK", "RESOLVED_BUYER_FAVOUR", DisputeState::Withdrawn),
-            ("RESOLVED", "CHARGEBACK", "RESOLVED_SELLER_FAVOUR", DisputeState::Won),
-            ("RESOLVED", "CHARGEBACK", "RESOLVED_WITH_PAYOUT", DisputeState::Won),
-        ] {
-            let dispute = json!({"dispute_id": "PP-D-1", "status": status, "reason": "UNAUTHORISED",
-                "disputed_transactions": [{"seller_transaction_id": "C1"}],
-                "dispute_amount": {"currency_code": "USD", "value": "96.00"},
-                "dispute_outcome": {"outcome_code": outcome}, "dispute_life_cycle_stage": stage});
-            let dispute: WireDispute = serde_json::from_value(dispute).unwrap();
-            assert_eq!(dispute.capture(), "C1");
-            let read = dispute.into_dispute("O1".to_owned());
-            assert_eq!((read.amount, read.reason.as_str()), (9_600, "unauthorised"));
-            assert_eq!(read.state, expected, "{status} {stage} {outcome}");
-        }
     }
 
     #[test]

@@ -20,6 +20,7 @@
 //! - Some currencies are counted in another unit (`units`).
 //! - Stripe returns an error when an intent that has ended is cancelled or confirmed. The intent is then read instead.
 
+mod dispute;
 mod event;
 mod hourly_keys;
 pub mod signature;
@@ -39,7 +40,8 @@ use http_body_util::Full;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use tokio::time::Instant;
 
-use self::wire::{List, Paid, PaymentIntent, Refund, WireDispute};
+use self::dispute::WireDispute;
+use self::wire::{List, Paid, PaymentIntent, Refund};
 use crate::provider::{
     ActivePayment, Activity, Answer, CardForm, Charge, Dispute, Error, FraudSignals, Intent,
     IntentChain, IntentState, NewIntent, NewRefund, Provider, ProviderWebhook, RefundSummary,
@@ -67,7 +69,7 @@ const VERSION: &str = "2025-03-31.basil";
 /// Limit of attempts of one booking that `find_intents` reads.
 const ATTEMPTS_MAX: usize = 10;
 /// Limit of pages of refunds that are read for one intent, and Stripe's largest page size.
-const PAGES_MAX: usize = 5;
+const PAGES_MAX: usize = 100;
 const PAGE: u32 = 100;
 const METHOD_CHARS_MAX: usize = 255;
 /// Longest value that Stripe accepts in metadata.
@@ -381,10 +383,12 @@ impl Stripe {
             let has_more = page.has_more && !page.data.is_empty();
             refunds.extend(page.data);
             if !has_more {
-                break;
+                return Ok(refunds);
             }
         }
-        Ok(refunds)
+
+        // With only the newest refunds, an older manual one would not be deducted.
+        Err(Error::no_response(format!("{intent} has more than {} refunds", refunds.len())))
     }
 
     async fn fetch_charge(&self, intent: &str) -> Result<Charge, Error> {
@@ -665,7 +669,8 @@ impl Provider for Stripe {
     fn dispute<'a>(&'a self, dispute: &'a str) -> Answer<'a, Dispute> {
         Box::pin(async move {
             let path = format!("/v1/disputes/{}", checked_id(dispute)?);
-            let found: WireDispute = self.call(GET_DISPUTE, &path, None, None, dispute).await?;
+            let found = self.call::<WireDispute>(GET_DISPUTE, &path, None, None, dispute).await;
+            let found = found.map_err(|error| error.naming_permission("Disputes: read"))?;
             Ok(found.into_dispute())
         })
     }

@@ -8,9 +8,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::units;
-use crate::provider::{
-    Action, Dispute, DisputeState, Entry, Error, FraudSignals, Intent, IntentState,
-};
+use crate::provider::{Action, Entry, Error, FraudSignals, Intent, IntentState};
 use crate::saga::METHOD_UNKNOWN;
 
 /// Time that callers are told to wait when Stripe still limits our rate after all retries.
@@ -103,19 +101,6 @@ pub(super) struct List<T> {
     pub(super) has_more: bool,
 }
 
-#[derive(Debug, Deserialize)]
-pub(super) struct WireDispute {
-    id: String,
-    amount: u64,
-    #[serde(default)]
-    currency: String,
-    #[serde(default)]
-    reason: String,
-    status: String,
-    #[serde(default)]
-    payment_intent: Option<String>,
-}
-
 impl Failure {
     /// Returns the reason as a machine-readable code, never as Stripe's message text.
     fn reason(&self) -> String {
@@ -192,25 +177,6 @@ impl Refund {
 
     pub(super) fn minor(&self) -> u64 {
         units::from_stripe(self.amount, &self.currency.to_ascii_uppercase())
-    }
-}
-
-impl WireDispute {
-    pub(super) fn into_dispute(self) -> Dispute {
-        let state = match self.status.as_str() {
-            "won" => DisputeState::Won,
-            status if status.starts_with("warning_") || status == "prevented" => {
-                DisputeState::Inquiry
-            }
-            _ => DisputeState::Withdrawn,
-        };
-        Dispute {
-            id: self.id,
-            intent: self.payment_intent.unwrap_or_default(),
-            amount: units::from_stripe(self.amount, &self.currency.to_ascii_uppercase()),
-            reason: self.reason,
-            state,
-        }
     }
 }
 

@@ -33,7 +33,8 @@ pub(crate) struct NewChargeback {
     amount: Decimal,
     #[schema(min_length = 1, max_length = 255)]
     reason: String,
-    /// If true, the booking's tickets are refused at the door until the chargeback is reversed.
+    /// If true, the booking's tickets are refused at the door until the chargeback is reversed, even if it takes only a
+    /// part of the price. They are always refused while chargebacks have taken the whole price.
     #[serde(default)]
     void_tickets: bool,
     /// States that a shop's own provider has paid none of the refunds that the shop still owes. Without it, the

@@ -569,7 +569,7 @@ impl ChargebackView {
             reference: it.order.reference.clone(),
             amount: Amount::new(it.order.amount, &booking.currency),
             reason: it.order.reason.clone(),
-            tickets_void: movements::voids_tickets(it),
+            tickets_void: movements::voids_tickets(booking, it),
             at: time::rfc3339(it.at_ms),
             reversed_at: it.reversed_ms.map(time::rfc3339),
         };

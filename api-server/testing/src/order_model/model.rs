@@ -236,8 +236,15 @@ impl ModelOrder {
         self.chargebacks.iter().map(|it| it.amount).sum()
     }
 
+    /// The bank has taken the whole price, beyond what it has paid in place of refunds, or staff have asked for it.
+    fn is_voided_by_chargeback(&self) -> bool {
+        let is_whole =
+            self.charged_back() > 0 && self.charged_back() - self.set_off >= self.total();
+        is_whole || self.chargebacks.iter().any(|it| it.voids)
+    }
+
     pub(super) fn status(&self, ticket: &Ticket) -> &'static str {
-        if ticket.is_gone || ticket.is_void || self.chargebacks.iter().any(|it| it.voids) {
+        if ticket.is_gone || ticket.is_void || self.is_voided_by_chargeback() {
             "VOID"
         } else if self.is_under_review {
             "UNDER_REVIEW"

@@ -196,6 +196,25 @@ async fn reversed_chargeback_brings_each_person_the_tickets_of_all_their_dates()
 }
 
 #[tokio::test]
+async fn chargebacks_that_add_up_to_the_price_cause_one_email_and_their_reversals_another() {
+    let server = &Server::new();
+    server.add_user("alice").await;
+    let ticket = Season::open(server).await.buy("alice", &[3]).await;
+
+    for (reference, amount) in [("first", 120), ("second", 180)] {
+        http!(server, "organiser" POST "/bookings/{ticket}/chargebacks"
+            {"reference": reference, "amount": amount, "reason": "fraud"} => 200);
+    }
+    email(server, ALICE, "Your tickets are no longer valid").await;
+
+    for reference in ["first", "second"] {
+        server.cluster.advance(1_000);
+        http!(server, "organiser" POST "/bookings/{ticket}/chargebacks/{reference}/reverse" => 200);
+    }
+    assert_eq!(email(server, ALICE, "Your tickets are valid again").await.all(PDF).len(), 3);
+}
+
+#[tokio::test]
 async fn reversed_chargeback_brings_the_season_card_that_was_replaced_meanwhile() {
     let server = &Server::new();
     let season = Season::open(server).await;

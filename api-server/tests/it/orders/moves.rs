@@ -119,6 +119,10 @@ async fn dispute_of_a_shared_charge_is_spread_over_its_orders() {
             let found = http!(server, "organiser" GET "/bookings/{order}" => .chargebacks[*].amount == [80.0]);
             assert_eq!(found.json["chargebacks"][0]["reversedAt"].is_string(), is_won);
         }
+
+        // The bank has taken the whole price of the old ticket, but not the cash that the new one cost on top.
+        http!(server, "organiser" GET "/bookings/{old}" => .tickets[*].status == [if is_won { "VALID" } else { "VOID" }]);
+        http!(server, "organiser" GET "/bookings/{new}" => .tickets[*].status == ["VALID"]);
     }
 }
 
@@ -317,6 +321,7 @@ async fn dispute_of_the_whole_charge_after_a_refunded_surplus_takes_the_rest() {
         let found =
             http!(server, "organiser" GET "/bookings/{new}" => .chargebacks[*].amount == [80.0]);
         assert_eq!(found.json["chargebacks"][0]["reversedAt"].is_string(), is_won);
+        assert_eq!(found.text_at("/tickets/0/status"), if is_won { "VALID" } else { "VOID" });
     }
 }
 

@@ -1,5 +1,6 @@
 //! Payments and their providers.
 
+mod disputes;
 pub(crate) mod foreign;
 mod known_holds;
 mod late_charges;
@@ -7,6 +8,7 @@ mod leases;
 mod order_outline;
 mod paying;
 pub(crate) mod paypal;
+mod paypal_disputes;
 mod paypal_unknown_orders;
 mod paypal_webhooks;
 mod provider_calls;

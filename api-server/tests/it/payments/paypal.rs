@@ -36,6 +36,7 @@ struct Books {
     /// Limit of the refunds of one capture.
     refunds_max: Option<usize>,
     disputes: BTreeMap<String, Value>,
+    forbids_disputes: bool,
     /// Number of reads of forgotten orders.
     asked_in_vain: u32,
 }
@@ -165,11 +166,23 @@ impl Fake {
     }
 
     fn dispute(&self, status: &str, stage: &str, outcome: &str) {
-        let dispute = json!({"dispute_id": "PP-D-1", "status": status, "reason": "UNAUTHORISED",
-            "disputed_transactions": [{"seller_transaction_id": "C0"}],
-            "dispute_amount": {"currency_code": "USD", "value": "160.00"},
-            "dispute_outcome": {"outcome_code": outcome}, "dispute_life_cycle_stage": stage});
+        let state = json!({"status": status, "dispute_life_cycle_stage": stage,
+            "dispute_outcome": {"outcome_code": outcome}});
+        self.set_dispute("160.00", state);
+    }
+
+    /// Sets the dispute `PP-D-1` about `value` of the first capture. `dispute` has its other fields.
+    pub(crate) fn set_dispute(&self, value: &str, mut dispute: Value) {
+        dispute["dispute_id"] = json!("PP-D-1");
+        dispute["reason"] = json!("UNAUTHORISED");
+        dispute["disputed_transactions"] = json!([{"seller_transaction_id": "C0"}]);
+        dispute["dispute_amount"] = json!({"currency_code": "USD", "value": value});
         self.books.lock().unwrap().disputes.insert("PP-D-1".to_owned(), dispute);
+    }
+
+    /// Answers as if the app lacked the permission to read disputes.
+    pub(crate) fn forbid_disputes(&self, is_forbidden: bool) {
+        self.books.lock().unwrap().forbids_disputes = is_forbidden;
     }
 
     /// Refunds a part of the last order's charge, as PayPal's own pages do: the refund names the order by its
@@ -301,6 +314,9 @@ async fn capture(State(fake): State<Fake>, Path(id): Path<String>) -> Response {
 
 async fn dispute(State(fake): State<Fake>, Path(id): Path<String>) -> Response {
     let books = fake.books.lock().unwrap();
+    if books.forbids_disputes {
+        return told((403, json!({"name": "NOT_AUTHORIZED"})));
+    }
     told(books.disputes.get(&id).map_or_else(nothing, |dispute| (200, dispute.clone())))
 }
 
@@ -676,5 +692,20 @@ async fn p6_paypal_ledger_is_correct_after_crash_at_any_point() {
         let stories = [Scenario::Challenged(true), Scenario::IgnoresChallenge];
         let combinations = over_all(&fake, &stories, FaultCount::OneCrash).await;
         assert!(combinations > 60, "only {combinations} combinations");
+    }
+}
+
+#[test]
+fn every_live_address_of_paypal_takes_real_money() {
+    for (url, is_test) in [
+        ("https://api-m.paypal.com", false),
+        ("https://api-m.paypal.com/", false),
+        ("https://api.paypal.com", false),
+        ("https://API-M.PayPal.com:443", false),
+        ("https://api-m.sandbox.paypal.com/", true),
+        ("https://api.sandbox.paypal.com", true),
+        ("http://127.0.0.1:23000", true),
+    ] {
+        assert_eq!(client_at(url, "").is_test(), is_test, "{url}");
     }
 }

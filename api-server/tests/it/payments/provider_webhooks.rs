@@ -261,3 +261,16 @@ async fn p6_a_charge_that_times_out_is_found_by_its_event() {
     assert_eq!(server.state(booking).await, BookingState::Confirmed);
     assert_eq!(psp.account(&booking.to_string()), PAID);
 }
+
+#[tokio::test]
+async fn p6_oldest_of_many_manual_refunds_is_deducted() {
+    let (psp, server, booking) = paid().await;
+    psp.refund_manually("pi_0", 1_000);
+    for _ in 0..500 {
+        psp.refund_manually("pi_0", 1);
+    }
+
+    http!(server, "organiser" POST "/bookings/{booking}/refund" {"places": [0], "reason": "ill"} => 200);
+
+    assert_eq!(psp.account(&booking.to_string()).refunded, 8_000);
+}

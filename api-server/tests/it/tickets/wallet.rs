@@ -23,6 +23,8 @@ const ISSUER: &str = "3388000000012345678";
 const ORIGIN: &str = "https://shop.example";
 /// Google calls this the safe length of a link's token.
 const TOKEN_CHARS_MAX: usize = 1_800;
+const FESTIVAL_START: &str = "2099-07-01T18:00:00Z";
+const FESTIVAL_END: &str = "2099-07-06T22:00:00Z";
 
 /// Objects that were made, by kind and id.
 type Made = Arc<Mutex<BTreeMap<String, Value>>>;
@@ -172,4 +174,68 @@ async fn apple_pass_of_a_season_card_has_its_seat_and_its_current_code() {
     let second = pass_json(&http!(server, "alice" GET "{path}" => 200).text);
     assert_eq!(second["barcodes"][0]["message"], codes[1]);
     assert_ne!(second["serialNumber"], first["serialNumber"]);
+}
+
+#[tokio::test]
+async fn apple_pass_of_a_season_card_lasts_until_after_its_last_date() {
+    let wallet = AppleWallet::new(CERTIFICATES, KEY, Duration::ZERO).unwrap();
+    let server = Server::with(|options| options.apple_wallet = Some(wallet));
+    let season = crate::support::seasons::Season::open(&server).await;
+    let ticket = season.buy("alice", &[0]).await;
+    let last = http!(server, anyone GET ("/events/{}", season.events[2]));
+
+    let file =
+        http!(server, "alice" GET "/bookings/{ticket}/season-pass?format=apple-wallet" => 200);
+
+    let pass = pass_json(&file.text);
+    check!(&pass => .relevantDate == null, .relevantDates len 3);
+    let last_start_ms = instant(&last.json["date"]);
+    assert_eq!(instant(&pass["relevantDates"][2]["date"]), last_start_ms);
+    assert!(instant(&pass["expirationDate"]) >= last_start_ms + 12 * 3_600_000);
+}
+
+fn instant(time: &Value) -> u64 {
+    api_base::time::parse(time.as_str().unwrap()).unwrap()
+}
+
+/// Returns the path that downloads Alice's ticket for an event that ends at `end`.
+async fn download_path(server: &Server, end: &str) -> String {
+    let event = server.event_with(&server.venue().await, json!({"date": FESTIVAL_START})).await;
+    http!(server, "organiser" PUT "/events/{event}/times" {"endDate": end} => success);
+    format!(
+        "/tickets/{}/download",
+        server.buy(&event, "alice").await.text_at("/tickets/0/ticketId")
+    )
+}
+
+#[tokio::test]
+async fn apple_pass_has_a_period_only_if_its_event_lasts_longer_than_a_day() {
+    let wallet = AppleWallet::new(CERTIFICATES, KEY, Duration::ZERO).unwrap();
+    let server = Server::with(|options| options.apple_wallet = Some(wallet));
+    let pass_until = async |end: &str| {
+        let path = download_path(&server, end).await;
+        pass_json(&http!(server, "alice" GET "{path}?format=apple-wallet" => 200).text)
+    };
+
+    let evening = pass_until("2099-07-01T22:00:00Z").await;
+    assert_eq!(instant(&evening["relevantDate"]), instant(&json!(FESTIVAL_START)));
+    check!(&evening => .expirationDate == null);
+
+    let festival = pass_until(FESTIVAL_END).await;
+    let end_ms = instant(&json!(FESTIVAL_END));
+    check!(&festival => .relevantDate == null, .relevantDates len 1);
+    assert_eq!(instant(&festival["relevantDates"][0]["endDate"]), end_ms);
+    assert!(instant(&festival["expirationDate"]) >= end_ms);
+}
+
+#[tokio::test]
+async fn google_pass_of_a_whole_festival_has_its_end() {
+    let (server, made) = server_with_wallet().await;
+    let path = download_path(&server, FESTIVAL_END).await;
+
+    http!(server, "alice" GET "{path}?format=google-wallet" => 200);
+
+    let made = made.lock().unwrap();
+    let (_, class) = made.iter().find(|(id, _)| id.starts_with("eventTicketClass/")).unwrap();
+    assert_eq!(instant(&class["dateTime"]["end"]), instant(&json!(FESTIVAL_END)));
 }

@@ -11,6 +11,8 @@ pub mod after_restore;
 pub mod challenges;
 pub(crate) mod chargeback_shifts;
 pub mod combined;
+mod dispute_lookup;
+mod disputes;
 mod drive;
 mod failed_refunds;
 mod lost_refunds;

@@ -11,13 +11,13 @@ use std::time::Duration;
 use api_base::problem::Problem;
 use api_base::time;
 use api_payments::provider::{
-    Charge, Dispute, DisputeState, Entry, Error, Intent, IntentState, ProviderWebhook,
-    RefundReport, WebhookError, with_timeout,
+    Charge, Dispute, Entry, Error, Intent, IntentState, ProviderWebhook, RefundReport,
+    WebhookError, with_timeout,
 };
 use api_payments::saga::{Outcome, ResumeReason, Step};
 use api_payments::traffic::{Turn, Work};
-use rowlock_client::types::{Booking, BookingId, BookingState, ChargebackOrder};
-use rowlock_client::{Answered, CLUSTER, Error as ClusterError};
+use rowlock_client::types::{Booking, BookingId, BookingState};
+use rowlock_client::{Answered, Error as ClusterError};
 use rowlock_proto::ErrorCode;
 use tokio::sync::SemaphorePermit;
 
@@ -27,7 +27,7 @@ use super::reconcile::reconcile_booking;
 use super::refunds::{decided_total, owes_refund};
 use super::shares::Shares;
 use super::webhook_triage::{Need, triage};
-use super::{after_restore, failed_refunds, lost_sales, quota};
+use super::{after_restore, disputes, failed_refunds, lost_sales, quota};
 use crate::app::{App, Call};
 use crate::money::chargebacks;
 use crate::request::Request;
@@ -221,67 +221,12 @@ async fn handle_dispute(app: &App, request: &Request, dispute: Dispute) -> Resul
         tracing::error!(booking = %booking.id, dispute = dispute.id, "ignoring a dispute about a charge that did not pay for the booking");
         return Ok(());
     }
-    if dispute.state == DisputeState::Inquiry {
-        // An inquiry leaves no record in the cluster, but the provider may have refused refunds until its end.
-        let others = Box::pin(Shares::read(app, &booking)).await?.others;
-        Box::pin(pay_owed_refunds(app, &others, &booking)).await;
-        return Ok(());
-    }
+    Box::pin(disputes::record(app, request, &booking, &dispute)).await?;
 
-    let mut order = ChargebackOrder {
-        reference: dispute.id.clone(),
-        amount: dispute.amount,
-        reason: dispute.reason,
-        void: false,
-    };
-    loop {
-        match Box::pin(chargebacks::mark(
-            app,
-            booking.id,
-            &order,
-            CLUSTER.into(),
-            request.step_key(),
-        ))
-        .await
-        {
-            Ok(_) => break,
-            Err(ClusterError::Refused(refusal)) => match refusal.code {
-                // The chargeback is already recorded, with the reduced amount from the next match arm.
-                ErrorCode::IdempotencyKeyReused => break,
-                // A part was refunded before, so only the rest can be charged back.
-                ErrorCode::ChargebackTooMuch
-                    if refusal.limit != 0 && refusal.limit < order.amount =>
-                {
-                    order.amount = refusal.limit;
-                }
-                _ => {
-                    tracing::error!(booking = %booking.id, dispute = dispute.id, %refusal,
-                        "recording a chargeback failed");
-                    return Ok(());
-                }
-            },
-            Err(error) => return Err(error.into()),
-        }
-    }
-    app.metrics.count_payment("charged_back");
-
-    if dispute.state == DisputeState::Won {
-        let reversed = Box::pin(chargebacks::unmark(
-            app,
-            booking.id,
-            &dispute.id,
-            CLUSTER.into(),
-            request.step_key(),
-        ));
-        match reversed.await {
-            Ok(_) => {}
-            Err(ClusterError::Refused(refusal)) => {
-                tracing::error!(booking = %booking.id, dispute = dispute.id, %refusal,
-                    "recording a chargeback's reversal failed");
-            }
-            Err(error) => return Err(error.into()),
-        }
-    }
+    // The provider may have refused refunds until the end of the dispute, and a reversal makes others owed again.
+    let purchase = chargebacks::read(app, booking.id).await?;
+    let holders: Vec<_> = purchase.holding_payment().map(|order| &order.booking).collect();
+    Box::pin(pay_owed_refunds(app, holders)).await;
     Ok(())
 }
 
@@ -371,13 +316,13 @@ async fn handle_refunds(app: &App, intent: &Intent, booking: &Booking) -> Result
     }
 
     // A refund that was pending at the provider may be paid by now, or has to be paid again.
-    Box::pin(pay_owed_refunds(app, &others, booking)).await;
+    Box::pin(pay_owed_refunds(app, others.iter().chain([booking]).collect())).await;
     Ok(())
 }
 
 /// Asks for the owed refunds of the bookings that share a charge, even if the provider has refused them recently.
-async fn pay_owed_refunds(app: &App, others: &[Booking], booking: &Booking) {
-    for booking in others.iter().chain([booking]) {
+async fn pay_owed_refunds(app: &App, bookings: Vec<&Booking>) {
+    for booking in bookings {
         if owes_refund(booking) && !app.running_payments.contains(booking.id) {
             reconcile_booking(app, booking.id, |_| ResumeReason::Poll).await;
         }

@@ -44,7 +44,7 @@ use tokio::time::{Instant, timeout_at};
 use super::refund_note::Note;
 use super::refund_refusals::{self, RefusalKind};
 use super::shares::{Shares, key_prefix, provider_refunds};
-use super::{ownership, recorded_refunds};
+use super::{dispute_lookup, ownership, recorded_refunds};
 use crate::app::App;
 use crate::money::receipts;
 
@@ -124,7 +124,9 @@ async fn request_refund(
     // The note describes the booking as it is now, which is its state after its latest refund.
     let is_latest =
         provider_refunds(booking).all(|other| other.number <= number || other.amount == 0);
-    if shares.withholds_refunds {
+    if shares.withholds_refunds
+        || Box::pin(dispute_lookup::would_overpay(app, booking, refund)).await?
+    {
         return Ok(None);
     }
 

@@ -4,7 +4,7 @@ use api_base::email::Email;
 use api_base::i18n::t;
 use api_base::money;
 use api_domain::card::CardUse;
-use api_domain::movements::{chargebacks, voids_tickets};
+use api_domain::movements::is_voided_by_chargeback;
 use api_domain::owner::StoredOrder;
 use api_domain::ticket::{Action, are_tickets_withheld};
 
@@ -113,7 +113,7 @@ fn door_note(
         .iter()
         .any(|date| date.tickets().iter().any(|ticket| ticket.allows(Action::Show)));
     if !has_valid_ticket {
-        if dates.iter().all(|date| chargebacks(&date.0).any(voids_tickets)) {
+        if dates.iter().all(|date| is_voided_by_chargeback(&date.0)) {
             return Some(chargeback_sentence());
         }
         return dates.iter().any(|date| are_tickets_withheld(&date.0)).then(review_sentence);

@@ -26,6 +26,7 @@ use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipWriter};
 
 use self::signature::Signatory;
+use super::pass_period::PassPeriod;
 use super::wallet::PassDetails;
 
 pub const MEDIA_TYPE: &str = "application/vnd.apple.pkpass";
@@ -159,13 +160,13 @@ impl AppleWallet {
         let seat = seat.into_iter().filter(|(.., value)| !value.is_empty());
         let seat: Vec<Value> = seat.map(|(key, label, value)| field(key, label, value)).collect();
         let test = printed.test.then(|| field("test", "PLAY MONEY", "TEST"));
-        let mut date = field("date", "DATE", &details.starts);
+        let mut date = field("date", "DATE", &details.period.starts);
         date["dateStyle"] = json!("PKDateStyleMedium");
         date["timeStyle"] = json!("PKDateStyleShort");
         // The pass shows the venue's local time, whatever the phone's time zone is.
         date["ignoresTimeZone"] = json!(true);
         // A date field can't show several days, or a day without a time.
-        let date = if details.ends.is_some() { field("date", "DATE", &printed.when) } else { date };
+        let date = if details.has_own_days { field("date", "DATE", &printed.when) } else { date };
         let place = format!("{}, {}", printed.venue, printed.city);
         let mut back = vec![
             field("booking", "Booking", &printed.reference),
@@ -174,14 +175,13 @@ impl AppleWallet {
         if !printed.condition.is_empty() {
             back.push(field("condition", &printed.ticket_type, &printed.condition));
         }
-        json!({
+        let mut pass = json!({
             "formatVersion": 1,
             "passTypeIdentifier": self.pass_type,
             "teamIdentifier": self.team,
             "organizationName": "Rowlock",
             "serialNumber": format!("{}.{}", printed.ticket, details.version),
             "description": format!("Ticket: {}", printed.event),
-            "relevantDate": details.starts,
             "backgroundColor": GREEN,
             "foregroundColor": WHITE,
             "labelColor": WHITE,
@@ -198,8 +198,26 @@ impl AppleWallet {
                 "auxiliaryFields": seat,
                 "backFields": back,
             },
-        })
+        });
+        add_period(&mut pass, &details.period);
+        pass
     }
+}
+
+/// Wallet hides a pass about a day after its `relevantDate`, whatever its `expirationDate` is. So a pass that lasts longer
+/// must not have one.
+fn add_period(pass: &mut Value, period: &PassPeriod) {
+    let Some(expires) = &period.expires else {
+        pass["relevantDate"] = json!(period.starts);
+        return;
+    };
+
+    let relevant = |(starts, ends): &(String, Option<String>)| match ends {
+        Some(ends) => json!({"startDate": starts, "endDate": ends}),
+        None => json!({"date": starts}),
+    };
+    pass["relevantDates"] = period.visits.iter().map(relevant).collect();
+    pass["expirationDate"] = json!(expires);
 }
 
 #[cfg(test)]

@@ -20,7 +20,7 @@ use x509_cert::spki::{AlgorithmIdentifierOwned, SubjectPublicKeyInfoOwned};
 use x509_cert::time::{Time, Validity};
 use x509_cert::{Certificate, TbsCertificate, Version};
 
-use super::{AppleWallet, PassDetails, PrintedTicket};
+use super::{AppleWallet, PassDetails, PassPeriod, PrintedTicket};
 
 /// A key that only tests use.
 pub(super) const KEY: &str = include_str!("../../../../../tests/fixtures/wallet-test-key.pem");
@@ -92,7 +92,8 @@ pub(super) fn pass() -> BTreeMap<String, Vec<u8>> {
         ..PrintedTicket::default()
     };
     let (event, starts) = ("evt-1".to_owned(), "2026-11-24T19:30:00Z".to_owned());
-    let details = PassDetails { event, starts, ends: None, version: 2, printed: &printed };
+    let period = PassPeriod { starts, ..PassPeriod::default() };
+    let details = PassDetails { event, period, has_own_days: false, version: 2, printed: &printed };
     let wallet = AppleWallet::new(&chain(), KEY, NOW).unwrap();
     files_of(wallet.pass(&details, NOW).unwrap())
 }
