@@ -72,6 +72,9 @@ codes! {
     DiskLow = 20, "disk-low", 503, "The cluster is short of disk space";
     /// A name belongs to somebody else: the condition of a change to attributes does not hold.
     AlreadyExists = 21, "already-exists", 409, "The name is taken";
+    /// An edit names a field that no longer has its `original` value. Nothing was changed, and `conflicts` has the new
+    /// values.
+    ChangedMeanwhile = 26, "changed-meanwhile", 409, "A field was changed meanwhile";
     /// Another attempt of the same request has succeeded. Over HTTP, its response is sent instead.
     RequestFinished = 29, "request-finished", 409, "The request was carried out already";
 

@@ -112,6 +112,8 @@ pub struct Incoming {
     claim: Option<Arc<Claim>>,
     /// SHA-256 of the body, once it was read as JSON.
     pub fingerprint: Option<[u8; 32]>,
+    /// SHA-256 of the body that the caller sent, if the router has replaced it with the result of an edit.
+    pub(crate) sent_fingerprint: Option<[u8; 32]>,
     pub(crate) parameters: Vec<(String, String)>,
     pub(crate) key: Option<String>,
 }
@@ -131,6 +133,7 @@ impl Incoming {
             body_deadline: Instant::now() + ROUTE_TIME_MAX,
             claim: None,
             fingerprint: None,
+            sent_fingerprint: None,
             parameters: Vec::new(),
             key: None,
         }

@@ -47,7 +47,9 @@ impl<T: DeserializeOwned + Send> Input for Path<T> {
 
 impl<T: DeserializeOwned + Send> Input for Json<T> {
     async fn read(incoming: &mut Incoming) -> Result<Self, Problem> {
-        let body = Upload::take(incoming).json().await?;
+        let mut body: Self = Upload::take(incoming).json().await?;
+        // An edit may be merged into other fields when it is repeated, and is the same request all the same.
+        body.fingerprint = incoming.sent_fingerprint.unwrap_or(body.fingerprint);
         incoming.fingerprint = Some(body.fingerprint);
         Ok(body)
     }

@@ -12,6 +12,7 @@ mod claim;
 pub mod cors;
 mod customers;
 mod drain;
+pub mod edits;
 pub mod exchange;
 pub mod gzip;
 pub mod incoming;

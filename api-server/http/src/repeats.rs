@@ -235,7 +235,7 @@ impl Repeats {
 }
 
 /// Returns the slot and the usual spelling of the resource that a parameter of the path names.
-fn resource(parameter: &str, text: &str) -> Option<(Slot, String)> {
+pub(crate) fn resource(parameter: &str, text: &str) -> Option<(Slot, String)> {
     match parameter {
         "eventId" => text.parse().ok().map(|id: EventId| (id.slot(), id.to_string())),
         "ticketId" => text.parse().ok().map(|id: TicketId| (id.slot(), id.to_string())),

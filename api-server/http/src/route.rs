@@ -8,6 +8,7 @@
 //!   Idempotency-Key   400
 //!   shop's customer   403, 404, 422, 429 (`customers.rs`)
 //!   large body        403, 404: the audience is asked before such a body is read
+//!   edit              403, 404, 409: a body with `original` is merged into the current fields (`edits/`)
 //!   inputs            400, 413, 415, 422. An `Upload` stays unread until the handler asks for it
 //!   repeat            from here on, the repeat of a success changes nothing and succeeds (`repeats.rs`)
 //!   audience          403, 404
@@ -48,8 +49,8 @@ pub trait Audience {
 pub struct Route {
     pub declaration: Declaration,
     /// Returns the audience's refusal of a caller, if there is one.
-    screen: fn(&mut Incoming) -> BoxFuture<'_, Option<Response>>,
-    handler: Box<dyn Fn(Incoming) -> BoxFuture<'static, Response> + Send + Sync>,
+    pub(crate) screen: fn(&mut Incoming) -> BoxFuture<'_, Option<Response>>,
+    pub(crate) handler: Box<dyn Fn(Incoming) -> BoxFuture<'static, Response> + Send + Sync>,
 }
 
 impl Route {

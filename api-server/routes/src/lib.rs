@@ -3,6 +3,7 @@
 //! Each file declares its routes with `endpoints!`. The router and the OpenAPI document are both built from those lists.
 
 pub mod accounts;
+pub mod edits;
 mod endpoint;
 pub mod events;
 mod fuzz;

@@ -18,6 +18,7 @@ use utoipa::OpenApi;
 
 pub use self::declarations::IDEMPOTENCY_KEY;
 pub use self::problems::NON_HTTP_CODES;
+use crate::edits;
 use crate::endpoint::endpoints;
 use crate::resources::RESOURCES;
 use crate::schema::values;
@@ -83,7 +84,8 @@ pub const EXAMPLES: &str = include_str!("examples.json");
 
 /// Returns all routes of the API, among them that of the document.
 pub fn routes() -> Vec<Route> {
-    RESOURCES.iter().chain([&RESOURCE]).flat_map(|resource| (resource.routes)()).collect()
+    let declared = RESOURCES.iter().chain([&RESOURCE]).flat_map(|resource| (resource.routes)());
+    declared.map(edits::accept_original).collect()
 }
 
 /// Returns the document that utoipa derives from the attributes of all handlers.
@@ -103,6 +105,7 @@ pub fn openapi() -> &'static Value {
         let mut document = serde_json::to_value(derived_document()).unwrap_or_default();
         for route in routes() {
             declarations::describe(&mut document, &route.declaration);
+            declarations::describe_original(&mut document, &route.declaration);
         }
         problems::complete(&mut document);
         messages::add_seat_stream(&mut document);

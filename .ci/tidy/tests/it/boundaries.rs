@@ -79,6 +79,8 @@ fn use_cases_take_their_keys_from_the_router() {
         "seasons/renewal_terms.rs",
         // So does the erasure of old buyers.
         "seasons/renewal_reference.rs",
+        // A lock is no step of its request, and its commands are conditional.
+        "app/edit_lock.rs",
     ];
     check(
         &[APP, ROUTES, SHOP],

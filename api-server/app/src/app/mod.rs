@@ -4,6 +4,7 @@ mod attempt;
 pub mod attributes;
 mod change_backlog;
 pub mod duties;
+mod edit_lock;
 pub(crate) mod feed_ages;
 pub(crate) mod feed_gaps;
 pub mod fleet;

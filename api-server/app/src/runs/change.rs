@@ -125,9 +125,14 @@ pub async fn apply(call: &Call, event: &Event, change: RunChange) -> Result<Date
     dates.retain(|it| it.id != event.id);
     let applying = &Applying { call, change, from, fields, layout, overwritten };
     let apply_one = |date: RunDate| async move {
-        Box::pin(applying.date(date))
-            .await
-            .unwrap_or_else(|problem| applying.result(date, Err(problem)))
+        let changing = Box::pin(applying.date(date));
+        let changed = if applying.change.dry_run {
+            changing.await
+        } else {
+            // A date's settings are read, merged and written back.
+            app.with_edit_lock(&date.id.to_string(), &call.request, changing).await.flatten()
+        };
+        changed.unwrap_or_else(|problem| applying.result(date, Err(problem)))
     };
     let results = stream::iter(dates).map(apply_one).buffered(CONCURRENT_DATES_MAX).collect().await;
     Ok(DateResults::of(app.index.run_of(event.id), results))

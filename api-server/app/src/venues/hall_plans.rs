@@ -341,10 +341,12 @@ pub async fn change(
     // The hall gets the plan as it was edited, without the removed seats that the maps of its dates keep.
     let map = app.inventory.put_seat_map(hall.id.slot(), &edit.plan.bytes, caller.user).await?;
     let capacity = super::capacity_of(&edit.plan.map);
-    // Its name or address may have changed meanwhile.
-    let venue = Venue { map, capacity, ..app.inventory.venue(hall.id).await?.value.venue };
-    let key = venue_edit_key(request.key());
-    let put = app.inventory.put_venue(hall.id, venue, caller.user, key).await?;
+    let storing = Box::pin(async {
+        // Its name or address may have changed meanwhile.
+        let venue = Venue { map, capacity, ..app.inventory.venue(hall.id).await?.value.venue };
+        app.inventory.put_venue(hall.id, venue, caller.user, venue_edit_key(request.key())).await
+    });
+    let put = app.with_edit_lock(&hall.id.to_string(), request, storing).await??;
     app.venue_maps.invalidate(hall.id);
     Ok(put.map(|()| 0))
 }

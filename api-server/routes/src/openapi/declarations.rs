@@ -1,10 +1,17 @@
 //! Adds to each operation what its route declares, so that the document can't differ from what the router enforces.
 
+use api_http::edits::ORIGINAL;
 use api_http::incoming::{Declaration, Token};
 use api_http::rules::{BodyLimit, Keys};
+use rowlock_proto::ErrorCode;
 use serde_json::{Value, json};
 
+use crate::edits;
+
 pub const IDEMPOTENCY_KEY: &str = "Idempotency-Key";
+
+const ORIGINAL_DESCRIPTION: &str = "Only at the top of a PUT or PATCH: the fields as you read them. Then only the fields \
+    that differ from it change, and the request is refused with changed-meanwhile if somebody else has changed one of those.";
 
 /// The parameters that name a route's resource, each with the code for one that is missing or hidden.
 const NOT_FOUND: [(&str, &str); 6] = [
@@ -48,6 +55,29 @@ pub(super) fn describe(document: &mut Value, route: &Declaration) {
     if !parameters.is_empty() {
         operation["parameters"] = json!(parameters);
     }
+}
+
+/// Adds `original` to the body of a route that takes it. The router removes it, so the handler's type lacks it.
+pub(super) fn describe_original(document: &mut Value, route: &Declaration) {
+    if !edits::takes_original(route) {
+        return;
+    }
+    let operation = &mut document["paths"][route.api_path()][route.method.as_str().to_lowercase()];
+
+    let code = ErrorCode::ChangedMeanwhile.as_str();
+    let conflict = &mut operation["responses"]["409"]["description"];
+    *conflict =
+        json!(conflict.as_str().map_or_else(|| code.to_owned(), |own| format!("{code}, {own}")));
+
+    let reference = &operation["requestBody"]["content"]["application/json"]["schema"]["$ref"];
+    let pointer = reference.as_str().unwrap_or_default().trim_start_matches('#').to_owned();
+    let schema = document.pointer_mut(&pointer).expect("the body refers to a schema");
+    schema["properties"][ORIGINAL] = json!({
+        "type": "object",
+        "additionalProperties": true,
+        "writeOnly": true,
+        "description": ORIGINAL_DESCRIPTION,
+    });
 }
 
 /// Returns the scope with which a shop may call a route that is not only for shops.

@@ -98,6 +98,7 @@ pub(super) const OTHER_MEMBERS: &[(&str, Type, &str)] = &[
     ("changedBookingIds", Texts, "The bookings that a change of the remaining dates has reached before it was refused."),
     ("column", Text, "The column of an imported file that is wrong."),
     ("conflictingEventId", Text, "The event that has this date already, or that prevents a change of its hall."),
+    ("conflicts", Objects(&["field"]), "changed-meanwhile: the edited fields that have changed, each with its `path` of names and its new `value`."),
     ("declineCode", Text, "The payment provider's reason."),
     ("difference", Decimal, "exchange-dearer: the further cost of the new places."),
     ("disputable", Decimal, "The amount that can still be charged back."),

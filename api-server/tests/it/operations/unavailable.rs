@@ -3,6 +3,9 @@
 use std::sync::atomic::Ordering;
 
 use axum::http::Method;
+use rowlock_core::RecordKey;
+use rowlock_facts::attributes::Holder as _;
+use rowlock_facts::attributes::names::EditLock;
 
 use crate::harness::Server;
 use crate::route_cases::route_cases;
@@ -10,6 +13,11 @@ use crate::world::World;
 
 /// More calls than any request makes. A change of a venue's plan makes the most, since it changes each of its events.
 const CALLS_MAX: u64 = 250;
+
+fn edit_lock(object: &str) -> RecordKey {
+    let (kind, id) = EditLock::of(object).stored().row().unwrap();
+    RecordKey::Attributes(kind, id)
+}
 
 #[tokio::test]
 async fn p4_unavailable_response_means_nothing_was_done() {
@@ -34,7 +42,11 @@ async fn p4_unavailable_response_means_nothing_was_done() {
             check!(reply => 503);
             let known = reply.text_at("/code") != "unknown-outcome";
             if known {
-                let changed = cluster.changed_since(&before).await;
+                let mut changed = cluster.changed_since(&before).await;
+                // The lock of an edit stays until the cluster answers again.
+                let locks =
+                    [&world.organisation, &world.venue, &world.event].map(|id| edit_lock(id));
+                changed.retain(|key| !locks.contains(key));
                 assert_eq!(changed, Vec::new(), "{what} after {calls} calls: {}", reply.text);
             }
         }
@@ -49,8 +61,8 @@ async fn p4_outage_in_a_request_without_a_key_is_unknown_only_after_a_command() 
     let path = format!("/organisations/{}", made.text_at("/id"));
     let commands_left = &server.cluster.faults.commands_left;
 
-    // The name and the language are one command each.
-    for (commands, code, name) in [(0, "unavailable", "Apex"), (1, "unknown-outcome", "Zenith")] {
+    // The lock of the edit, the name and the language are one command each.
+    for (commands, code, name) in [(0, "unavailable", "Apex"), (2, "unknown-outcome", "Zenith")] {
         commands_left.store(commands, Ordering::SeqCst);
         http!(server, "organiser" PATCH path {"name": "Zenith", "language": "de"} => 503, .code == code);
 

@@ -6,6 +6,7 @@ mod compression;
 mod connections;
 mod conventions;
 pub(crate) mod declarations;
+mod edits;
 mod fields;
 mod hang_ups;
 mod idempotency;

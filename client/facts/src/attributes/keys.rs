@@ -138,6 +138,15 @@ table! {
             NameClaim { organisation: OrganisationId(7), since_ms: 1_500 } => "claim=org-00000000000000000000000007 1500";
     }
 
+    mod edit_lock for names::EditLock {
+        /// A random number of the request that has the lock.
+        OWNER: Key<u128> = ("owner", HEX), Kept, NotCopied, Unchanged,
+            0xab => "owner=ab";
+        /// The time from which another request may take the lock.
+        UNTIL: Key<u64> = ("until", plain()), Kept, NotCopied, Unchanged,
+            1_500 => "until=1500";
+    }
+
     mod email_backlog for names::EmailBacklog {
         /// A time on the last day on which an email had to wait for the budget.
         DELAYED: Key<u64> = ("delayed", plain()), Kept, NotCopied, Unchanged,

@@ -26,6 +26,8 @@ macro_rules! names {
 names! {
     /// A short name or a host name, which one organisation can claim.
     BrandName = "slug or host";
+    /// The lock of an object that is being edited.
+    EditLock = "edit-lock";
     /// The emails of an event, or those of a seller that name no event.
     EmailBacklog = "email-backlog";
     /// A friend whose address was deleted while they held a ticket.
@@ -74,6 +76,13 @@ impl BrandName {
 
     pub fn host(host: &str) -> Self {
         Self(hash("host", host))
+    }
+}
+
+impl EditLock {
+    /// `object` is an id as the API writes it.
+    pub fn of(object: &str) -> Self {
+        Self(hash(Self::KIND, object))
     }
 }
 

@@ -78,6 +78,7 @@ fn names_have_their_golden_kinds_and_texts() {
     check(names::IdentityList::of(UserId(7)), "oidc-links", user);
     check(names::KeyQuotas::of_user(UserId(7)), "key-quotas", user);
     check(names::KeyQuotas::of_organisation(OrganisationId(7)), "key-quotas", organisation);
+    check(names::EditLock::of("ssn-0a1b"), "edit-lock", "ssn-0a1b");
     check(names::LostCharge::of("pi_1"), "lost-sale", "pi_1");
     check(names::LostSaleSearches::of_cluster(), "lost-sale-searches", "");
     check(names::MovesChecked::of(ShardId(12)), "moves-checked", "12");

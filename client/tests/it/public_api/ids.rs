@@ -172,6 +172,7 @@ open_enum! { ErrorCode:
     RefundTooMuch, RefundLimitReached,
     TicketTypeExpired,
     SeatMapChanged,
+    ChangedMeanwhile,
     SeasonNotFound,
     SeasonIndivisible,
     PaymentNotFound,
