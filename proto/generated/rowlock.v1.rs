@@ -2070,6 +2070,37 @@ pub struct ReturnQuote {
     #[prost(uint64, tag = "3")]
     pub reduction: u64,
 }
+/// Asks for the money of giving up sold places, named as in ExchangePlaces. With an empty `take`, that is their refund. It
+/// does not check that the new places are free, or that the tickets can be given up now.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct QuoteChange {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub booking: ::prost::bytes::Bytes,
+    #[prost(uint32, repeated, tag = "2")]
+    pub give: ::prost::alloc::vec::Vec<u32>,
+    #[prost(uint32, repeated, tag = "3")]
+    pub give_seats: ::prost::alloc::vec::Vec<u32>,
+    /// The new places, without best available seats. The event in it is ignored.
+    #[prost(message, optional, tag = "4")]
+    pub take: ::core::option::Option<HoldCart>,
+    /// True if the booking's refund policy applies.
+    #[prost(bool, tag = "5")]
+    pub by_customer: bool,
+}
+/// What the buyer pays; what a provider and the desk each pay back, after the return fee; and the smallest coin.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ChangeQuote {
+    #[prost(uint64, tag = "1")]
+    pub to_pay: u64,
+    #[prost(uint64, tag = "2")]
+    pub by_provider: u64,
+    #[prost(uint64, tag = "3")]
+    pub at_desk: u64,
+    #[prost(uint64, tag = "4")]
+    pub fee: u64,
+    #[prost(uint64, tag = "5")]
+    pub cash_step: u64,
+}
 /// Sells a live hold without a payment provider. The amount is the price, or 0 if it is complimentary.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DirectSale {
@@ -2616,7 +2647,7 @@ pub struct Query {
     pub age_max_ms: ::core::option::Option<u32>,
     #[prost(
         oneof = "query::Kind",
-        tags = "10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 362, 440, 441, 20, 270, 21, 22, 240, 241, 200, 220, 321, 322, 155, 156, 320, 430, 330, 331, 460, 461, 332, 260, 180, 261, 300, 340, 301, 302, 360, 361, 365, 364, 363, 400, 401, 170, 402, 410, 411, 276, 150, 412, 413, 65, 350, 420"
+        tags = "10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 362, 440, 441, 20, 270, 21, 22, 240, 241, 200, 220, 321, 322, 155, 156, 320, 430, 437, 330, 331, 460, 461, 332, 260, 180, 261, 300, 340, 301, 302, 360, 361, 365, 364, 363, 400, 401, 170, 402, 410, 411, 276, 150, 412, 413, 65, 350, 420"
     )]
     pub kind: ::core::option::Option<query::Kind>,
 }
@@ -2678,6 +2709,8 @@ pub mod query {
         GetEventMoney(super::GetEventMoney),
         #[prost(message, tag = "430")]
         QuoteReturn(super::QuoteReturn),
+        #[prost(message, tag = "437")]
+        QuoteChange(super::QuoteChange),
         #[prost(message, tag = "330")]
         ListImportedOrders(super::ListImportedOrders),
         #[prost(message, tag = "331")]
@@ -2993,7 +3026,7 @@ pub struct ListWaiters {
 pub struct QueryReply {
     #[prost(
         oneof = "query_reply::Kind",
-        tags = "10, 11, 12, 13, 14, 157, 15, 16, 17, 19, 440, 20, 270, 21, 22, 240, 241, 200, 220, 321, 322, 155, 320, 430, 330, 332, 461, 260, 180, 261, 300, 340, 301, 302, 360, 361, 364, 363, 400, 401, 170, 402, 410, 411, 276, 150, 412, 413, 65, 350, 420"
+        tags = "10, 11, 12, 13, 14, 157, 15, 16, 17, 19, 440, 20, 270, 21, 22, 240, 241, 200, 220, 321, 322, 155, 320, 430, 437, 330, 332, 461, 260, 180, 261, 300, 340, 301, 302, 360, 361, 364, 363, 400, 401, 170, 402, 410, 411, 276, 150, 412, 413, 65, 350, 420"
     )]
     pub kind: ::core::option::Option<query_reply::Kind>,
 }
@@ -3049,6 +3082,8 @@ pub mod query_reply {
         EventMoney(super::EventMoney),
         #[prost(message, tag = "430")]
         ReturnQuote(super::ReturnQuote),
+        #[prost(message, tag = "437")]
+        ChangeQuote(super::ChangeQuote),
         #[prost(message, tag = "330")]
         ImportedOrders(super::EarlierImports),
         #[prost(message, tag = "332")]

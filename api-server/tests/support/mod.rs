@@ -3,6 +3,7 @@
 
 pub(crate) use api_testing::{mime, pdf, transcript};
 
+pub(crate) mod box_office;
 pub(crate) mod brands;
 pub(crate) mod cancellations;
 pub(crate) mod cluster;

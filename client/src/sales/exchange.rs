@@ -1,18 +1,39 @@
 //! Exchanges places of a booking for others, in one command.
 
 use rowlock_proto::v1::money_command::Kind as Deed;
+use rowlock_proto::v1::query::Kind as Query;
+use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::v1::reply::Kind as Reply;
 use rowlock_proto::{BookingId, EventId, v1};
 
+use crate::model::error::Error;
 use crate::model::principal::Principal;
+use crate::model::types::Answered;
 pub use crate::model::types::places::{ExchangeOrder, Exchanged};
 use crate::sales::money::money;
 use crate::transport::calls::commands;
 use crate::transport::client::Client;
-use crate::transport::wire::{IntoWire, UNEXPECTED, Unreadable, decode};
+use crate::transport::wire::{FromWire, IntoWire, UNEXPECTED, Unreadable, case, decode};
 
 /// Name in the feed of the command that exchanges places.
 pub const COMMAND: &str = "exchange-places";
+
+/// The money of a refund or an exchange that has not been made yet, in minor units.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire)]
+#[wire(message = ChangeQuote)]
+#[non_exhaustive]
+pub struct ChangeQuote {
+    /// The amount by which the new places cost more.
+    pub to_pay: u64,
+    /// The part of the refund that the payment provider pays.
+    pub by_provider: u64,
+    /// The part that the organiser pays.
+    pub at_desk: u64,
+    /// The fee of the refund policy, by which the refund is lower.
+    pub fee: u64,
+    /// Cash is rounded to a multiple of this.
+    pub cash_step: u64,
+}
 
 impl Client {
     commands! {
@@ -36,6 +57,21 @@ impl Client {
             let command = Some(Box::new(command));
             v1::command::Kind::WithSharedSeats(Box::new(v1::WithSharedSeats { channels, command }))
         } => exchanged;
+    }
+
+    /// Returns the money of an exchange of sold places, or with an empty cart that of their refund. With `by_customer`,
+    /// the booking's refund policy applies. It does not check that the new places are free, and refuses best available
+    /// seats. Nodes of earlier releases answer `malformed`.
+    pub async fn quote_change(
+        &self,
+        id: BookingId,
+        order: ExchangeOrder,
+        by_customer: bool,
+    ) -> Result<Answered<ChangeQuote>, Error> {
+        let ExchangeOrder { give, give_seats, take, .. } = order;
+        let take = Some(take.into_wire());
+        let ask = v1::QuoteChange { booking: id.into_wire(), give, give_seats, take, by_customer };
+        self.read(id.slot(), Query::QuoteChange(ask), case!(Found::ChangeQuote)).await
     }
 }
 

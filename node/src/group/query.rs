@@ -35,8 +35,9 @@ use rowlock_raft_store::residency;
 use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_types::attributes::{Attributes, Holder};
 use rowlock_types::imports::{BATCH_TICKETS_MAX, BarcodeHash, ImportedTicket, ROOM_TICKETS_MAX};
+use rowlock_types::money::ExchangeOrder;
 use rowlock_types::requests::RequestId;
-use rowlock_types::{BookingView, EventView, Refusal, Subject, field, malformed};
+use rowlock_types::{BookingView, Cart, EventView, Refusal, Subject, field, malformed};
 
 use super::cold_queue::Needs;
 
@@ -182,6 +183,18 @@ queries! {
     QuoteReturn => ReturnQuote(booking: BookingId, places: Vec<u32> = list("places", wire.places, PAGE_MAX)?),
         Booking(booking.locator()),
         state(|it| it.quote_return(booking, &places)) => ReturnQuote(ReturnQuote { amount, fee, reduction });
+    QuoteChange => ChangeQuote(
+        booking: BookingId,
+        give: Vec<u32> = list("give", wire.give, PAGE_MAX)?,
+        give_seats: Vec<u32> = list("give_seats", wire.give_seats, PAGE_MAX)?,
+        take: Cart,
+        by_customer: bool
+    ), Booking(booking.locator()),
+        state(|it| {
+            let order = ExchangeOrder { give, give_seats, take, paid: None };
+            let quote = it.quote_change(booking, &order, by_customer)?;
+            Ok((quote.to_pay, quote.by_provider, quote.at_desk, quote.fee, quote.cash_step))
+        }) => ChangeQuote(ChangeQuote { to_pay, by_provider, at_desk, fee, cash_step });
     ListRefunds => Refunds(event: EventId, after_seq: u32, limit: usize = page(wire.limit), owed_only: bool),
         Scan(Some(*event)),
         state(|it| it.refunds_of(event, after_seq, limit, owed_only)) => Refunds(RefundList { refunds, next_seq });

@@ -207,6 +207,10 @@ impl Notice {
             Trigger::Rescheduled(_) => merged("date"),
             // It says that the codes stay, so it must not replace news of new ones.
             Trigger::Changed(TicketChange::Renamed { .. }) => merged("renamed"),
+            // Later tickets must not replace the news of a refund.
+            trigger @ Trigger::Changed(TicketChange::Exchanged { refund: Some(_), .. }) => {
+                trigger.dedup_key(order, self.recipient)
+            }
             Trigger::Changed(_) if self.with_other_dates => merged("purchase"),
             // Later news of one booking must not replace that of the others.
             Trigger::Changed(change)

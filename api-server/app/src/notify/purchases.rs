@@ -74,7 +74,8 @@ pub(crate) async fn send_new_seats(
     by: UserId,
     key: RequestKey,
 ) -> Result<(), Problem> {
-    let trigger = Trigger::Changed(TicketChange::Exchanged { index: hash64(&key.to_bytes()) });
+    let index = hash64(&key.to_bytes());
+    let trigger = Trigger::Changed(TicketChange::Exchanged { index, refund: None });
     emails::deliver(app, move |app| notify_now(app, date, trigger, by)).await
 }
 

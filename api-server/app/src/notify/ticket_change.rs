@@ -28,6 +28,9 @@ pub enum TicketChange {
     /// Places were exchanged, with the command at log index `index`.
     Exchanged {
         index: u64,
+        /// The number and the amount of the refund, if the new places cost less.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        refund: Option<(u32, u64)>,
     },
     /// The same, for the `holder` of a transferred ticket.
     ExchangedForHolder {
@@ -74,7 +77,7 @@ impl TicketChange {
             | ChangeKind::PlacesChanged { booking, state: BookingState::Confirmed, .. }
                 if is_exchange =>
             {
-                (booking, Self::Exchanged { index })
+                (booking, Self::Exchanged { index, refund: None })
             }
             ChangeKind::TicketTransferred { booking, place, to: holder, version } => {
                 let changed = match change.principal {

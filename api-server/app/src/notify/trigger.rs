@@ -163,6 +163,12 @@ impl Batch {
                 batch.add(change, booking, Trigger::Changed(it));
             }
 
+            if let ChangeKind::PlacesRefunded { booking, refund, amount, .. } = change.kind
+                && change.command == exchange::COMMAND
+            {
+                batch.add_exchange_refund(change, booking, refund, amount);
+            }
+
             // Exchanges also sell, refund and transfer, but they have the notification above. The buyers of imported
             // orders have their tickets already.
             if [exchange::COMMAND, imports::COMMAND].contains(&change.command.as_str()) {
@@ -193,6 +199,24 @@ impl Batch {
             }
         }
         batch
+    }
+
+    /// Names a refund in the email of its exchange. If the batch begins between the two, it gets an email of its own.
+    fn add_exchange_refund(
+        &mut self,
+        change: &Change,
+        booking: BookingId,
+        refund: u32,
+        amount: u64,
+    ) {
+        let exchanged = |refund: Option<(u32, u64)>| {
+            Trigger::Changed(TicketChange::Exchanged { index: change.index, refund })
+        };
+        let trigger = match self.bookings.remove(&(booking, exchanged(None))) {
+            Some(_) => exchanged(Some((refund, amount))),
+            None => Trigger::Refunded { refund, amount },
+        };
+        self.add(change, booking, trigger);
     }
 
     fn add(&mut self, change: &Change, booking: BookingId, trigger: Trigger) {
@@ -298,6 +322,11 @@ impl Trigger {
 
     /// Returns the refund's parts as they are now: provider and desk may each pay one, and a chargeback may cut them.
     pub(super) fn refund_parts(self, booking: &Booking) -> Vec<Refund<'_>> {
+        if let Self::Changed(TicketChange::Exchanged { refund: Some((refund, amount)), .. }) = self
+        {
+            return Self::Refunded { refund, amount }.refund_parts(booking);
+        }
+
         let Some(first) = self.refund(booking) else { return Vec::new() };
         let mut parts = vec![first];
         if let Self::Refunded { amount, .. } = self {

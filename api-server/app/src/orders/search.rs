@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use api_base::phone::PhoneNumber;
 use api_base::problem::Problem;
 use api_base::words::SearchWords;
-use api_domain::movements;
+use api_domain::movements::{self, Owed};
 use api_domain::status::BookingStatus;
 use futures_util::stream::{self, StreamExt};
 use rowlock_client::Error;
@@ -30,6 +30,8 @@ pub struct OrderSearch {
     words: SearchWords,
     /// The same search, read as a phone number and the words beside it.
     phone: Option<(PhoneNumber, SearchWords)>,
+    /// If true, the search is only among the bookings that are owed a refund.
+    only_owed: bool,
 }
 
 impl OrderSearch {
@@ -38,16 +40,22 @@ impl OrderSearch {
             typed.split_whitespace().partition(|word| word.contains(char::is_alphabetic));
         let phone = PhoneNumber::parse(&digits.concat());
         let phone = phone.map(|number| (number, SearchWords::new(&words.join(" "))));
-        Self { seat: None, words: SearchWords::new(typed), phone }
+        Self { seat: None, words: SearchWords::new(typed), phone, only_owed: false }
     }
 
     pub fn of_seat(seat: u32) -> Self {
         Self { seat: Some(seat), ..Self::new("") }
     }
 
+    #[must_use]
+    pub fn among_owed(self) -> Self {
+        Self { only_owed: true, ..self }
+    }
+
     /// Returns false if the booking can't match, whoever its buyer is.
     fn may_match(&self, booking: &Booking) -> bool {
         self.seat.is_none_or(|seat| booking.seats.contains(&seat))
+            && (!self.only_owed || Owed::of(booking).total > 0)
     }
 
     fn matches(&self, booking: &Booking, buyer: &PersonView) -> bool {

@@ -215,6 +215,28 @@ pub fn refund(booking: &Booking, number: u32) -> Option<Refund<'_>> {
     Some(Refund { number, status: RefundStatus::of(&stored.reference), payer, stored })
 }
 
+/// The refunds of an order that are not paid yet.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Owed {
+    pub total: u64,
+    /// The part of `total` that no payment provider will pay.
+    pub at_desk: u64,
+}
+
+impl Owed {
+    pub fn of(booking: &Booking) -> Self {
+        // The refund of a late payment has no record until it is paid.
+        let late = if booking.owes_late() { booking.total } else { 0 };
+        let mut owed = Self { total: late, at_desk: 0 };
+
+        for refund in refunds(booking).filter(Refund::is_owed) {
+            owed.total += refund.amount;
+            owed.at_desk += if refund.is_at_desk() { refund.amount } else { 0 };
+        }
+        owed
+    }
+}
+
 /// Returns the sum that a move from `old` to `new` has refunded; `None` if no such move has got so far.
 pub fn refunded_by_move(old: &Booking, new: &Booking) -> Option<u64> {
     // A move sells first. Whatever names the new order before that was written by a person.

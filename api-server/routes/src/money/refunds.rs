@@ -29,7 +29,7 @@ use crate::endpoint::endpoints;
 use crate::paging::cursor_or_after;
 use crate::places::dates::PurchaseDates;
 use crate::schema::values;
-use crate::views::booking::{BookingView, booking_response};
+use crate::views::booking::{BookingView, booking_response, quote_response};
 use crate::views::refusal::ProviderRefusalView;
 
 endpoints! {
@@ -73,6 +73,10 @@ pub(crate) struct NewRefund {
     /// With `remaining`, refunds the unused tickets of all remaining dates, or those with the labels of `seatIds`. An
     /// `amount` is divided among the dates. Only organisers can set this.
     dates: Option<PurchaseDates>,
+    /// If true, nothing changes, and the answer has a `quote` with the sums. It does not check the tickets or the deadline
+    /// for returns. Not with `amount`, or for the `remaining` dates.
+    #[serde(default)]
+    dry_run: bool,
 }
 
 /// The way in which a seller pays a refund. `invoice` is a bank transfer, or a credit on an invoice.
@@ -163,9 +167,17 @@ pub(crate) async fn refund(
     body: Json<NewRefund>,
 ) -> Result<Response, Problem> {
     let dates = PurchaseDates::resolve(body.value.dates);
+    let is_dry_run = body.value.dry_run;
     let order = body.value.validate(&access.order.value)?;
 
     let booking = match dates {
+        Dates::Remaining if is_dry_run => {
+            return Err(Problem::field("dryRun", "is only for one date"));
+        }
+        Dates::One if is_dry_run => {
+            let quoted = Box::pin(one_date::quotes::refund(&call, access, order)).await?;
+            return Box::pin(quote_response(&call.app, &call.caller, quoted)).await;
+        }
         Dates::One => one_date::refunds::refund(&call, access, order).await?,
         Dates::Remaining => Box::pin(remaining_dates::refund(&call, access, order)).await?,
     };

@@ -32,11 +32,11 @@ pub const OPERATIONS: &[(&str, &[&str])] = &[
 /// Fields that are left out: they are about Rowlock's own shop and desk, or made of decimal amounts.
 #[rustfmt::skip]
 const OMITTED: &[(&str, &[&str])] = &[
-    ("Booking", &["atDesk", "chargebacks", "movedFrom", "oldOrderNumber", "orderToken", "receipts",
+    ("Booking", &["atDesk", "chargebacks", "movedFrom", "oldOrderNumber", "orderToken", "quote", "receipts",
         "refundPolicy", "risk", "role", "taxes"]),
     ("Event", &["priceRange", "warnings"]),
     ("Moved", &["carried"]),
-    ("NewRefund", &["tender"]),
+    ("NewRefund", &["dryRun", "tender"]),
     ("Refund", &["providerRefusal", "taxes", "tender"]),
 ];
 /// The decimal fields that are not money.

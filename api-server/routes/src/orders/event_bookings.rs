@@ -16,6 +16,7 @@ use api_base::money::{Amount, decimal};
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::time;
+use api_domain::movements::Owed;
 use api_domain::places::places;
 use api_domain::status::BookingStatus;
 use api_http::reply;
@@ -33,6 +34,7 @@ use crate::places::areas::{self, BookedAreaView};
 use crate::schema::parameters::TableParams;
 use crate::schema::values;
 use crate::views::booking::BookedSeatView;
+use crate::views::payment_method::PaymentMethod;
 
 endpoints! {
     list: EventSeller, Scope(BookingsRead), NoBody, Safe;
@@ -84,6 +86,17 @@ struct EventBookingView {
     areas: Vec<BookedAreaView>,
     #[schema(value_type = f64)]
     total_amount: Amount,
+    /// The ways in which the booking was paid. An exchange can add a second. Missing if it was never sold.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    payment_methods: Vec<PaymentMethod>,
+    /// The sum of the refunds that are not paid yet. Missing if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    refund_owed: Option<Amount>,
+    /// The part of `refundOwed` that you pay yourself. A payment provider pays the rest.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<f64>)]
+    refund_owed_at_desk: Option<Amount>,
     currency: String,
     created_at: String,
 }
@@ -97,6 +110,8 @@ impl EventBookingView {
         layout: &Layout,
     ) -> Self {
         let season_lead = season_leads.get(&booking.id);
+        let owed = Owed::of(&booking);
+        let if_any = |minor: u64| (minor > 0).then(|| Amount::new(minor, &booking.currency));
         Self {
             booking_id: booking.id.to_string(),
             booking_reference: booking.id.reference().to_string(),
@@ -111,6 +126,9 @@ impl EventBookingView {
             seats: BookedSeatView::list_of_booking(&booking, layout),
             areas: areas::of_booking(&booking, layout),
             total_amount: Amount::new(booking.total, &booking.currency),
+            payment_methods: PaymentMethod::list_of_booking(&booking),
+            refund_owed: if_any(owed.total),
+            refund_owed_at_desk: if_any(owed.at_desk),
             created_at: time::rfc3339(booking.created_ms),
             currency: booking.currency,
         }
@@ -168,6 +186,17 @@ fn csv_line(
     csv.line(&Vec::from_iter(cells.into_iter().chain(further_cells)))
 }
 
+const PAYMENT_COLUMNS: [&str; 3] = ["paymentMethod", "refundOwed", "refundOwedAtDesk"];
+
+fn payment_cells(csv: Csv, booking: &Booking) -> [String; 3] {
+    let methods = PaymentMethod::list_of_booking(booking);
+    let methods: Vec<&str> = methods.into_iter().map(PaymentMethod::as_str).collect();
+
+    let owed = Owed::of(booking);
+    let amount = |minor: u64| csv.amount(decimal(minor, &booking.currency));
+    [csv.text(&methods.join(" + ")), amount(owed.total), amount(owed.at_desk)]
+}
+
 /// A CSV export of all bookings of an event. It is streamed, so it starts at once and keeps only
 /// one page in memory.
 struct CsvExport {
@@ -179,6 +208,7 @@ struct CsvExport {
     time_zone: String,
     with_leads: bool,
     with_shop_references: bool,
+    with_payments: bool,
 }
 
 impl CsvExport {
@@ -186,6 +216,9 @@ impl CsvExport {
         let mut names = COLUMNS.to_vec();
         names.extend(self.with_leads.then_some("leadReference"));
         names.extend(self.with_shop_references.then_some("shopReference"));
+        if self.with_payments {
+            names.extend(PAYMENT_COLUMNS);
+        }
         self.csv.header(&names)
     }
 
@@ -202,7 +235,11 @@ impl CsvExport {
             let (booking, buyer) = order;
             let reference = buyer.order_reference.as_deref().unwrap_or("");
             let reference = self.with_shop_references.then(|| self.csv.text(reference));
-            let further_cells = lead_of(booking.id).into_iter().chain(reference);
+            let payment = self.with_payments.then(|| payment_cells(self.csv, booking));
+            let further_cells = lead_of(booking.id)
+                .into_iter()
+                .chain(reference)
+                .chain(payment.into_iter().flatten());
             lines.push_str(&csv_line(
                 self.csv,
                 order,
@@ -261,10 +298,12 @@ impl CsvExport {
             accents, punctuation and order don't matter. A phone number is found by its digits, in national or \
             international form; that of an account only whole. A page can have fewer than `limit`, or none, and more may follow"),
         ("seatId" = Option<String>, Query, description = "Only bookings that have this seat. Pages are as for `q`"),
+        ("owed" = Option<bool>, Query, description = "true: only bookings with a refund that is not paid yet. Pages are as for `q`"),
         ("cursor" = Option<String>, Query, description = "nextCursor of the previous page"),
         ("limit" = Option<usize>, Query, minimum = 1, maximum = 500, description = "How many bookings a page has; 100 by default. Without it a CSV has all"),
         ("leadReference" = Option<bool>, Query, description = "Adds a column to the CSV with the number of each order for several dates"),
-        ("shopReference" = Option<bool>, Query, description = "Adds a last column to the CSV with each order's `reference` in your own shop"),
+        ("shopReference" = Option<bool>, Query, description = "Adds a column to the CSV with each order's `reference` in your own shop"),
+        ("payments" = Option<bool>, Query, description = "Adds the last columns `paymentMethod`, `refundOwed` and `refundOwedAtDesk` to the CSV"),
         TableParams),
     responses((status = 200, description = "The bookings, the oldest first", content(
             (EventBookingsView = "application/json"), (String = "text/csv"))),
@@ -279,6 +318,7 @@ pub(crate) async fn list(
     let csv = Csv::from_query(&query)?;
     let with_leads = query.flag("leadReference")?;
     let with_shop_references = query.flag("shopReference")?;
+    let with_payments = query.flag("payments")?;
     let limit = query.limit(LIMIT, LIMIT_MAX)?;
     let unknown = |_| Problem::field("cursor", "must be the nextCursor of an earlier answer");
     let after: u32 = query.get("cursor").map_or(Ok(0), |cursor| cursor.parse().map_err(unknown))?;
@@ -294,6 +334,12 @@ pub(crate) async fn list(
             Some(("seatId", OrderSearch::of_seat(seat)))
         }
         (None, None) => None,
+    };
+    let search = if query.flag("owed")? {
+        let (field, search) = search.unwrap_or_else(|| ("owed", OrderSearch::new("")));
+        Some((field, search.among_owed()))
+    } else {
+        search
     };
     if let Some((field, search)) = search {
         if csv.is_some() {
@@ -312,6 +358,7 @@ pub(crate) async fn list(
             time_zone,
             with_leads,
             with_shop_references,
+            with_payments,
         };
         if query.get("limit").is_none() {
             return export.into_streamed_response(after).await;

@@ -3,7 +3,7 @@
 use api_app::access::order::OrderAccess;
 use api_app::app::Call;
 use api_app::money::tender::NewSale;
-use api_app::orders::one_date::exchanges;
+use api_app::orders::one_date::{exchanges, quotes};
 use api_app::orders::remaining_dates;
 use api_app::places::parse_seat_ids;
 use api_base::problem::Problem;
@@ -19,7 +19,7 @@ use crate::places::areas::AreaRequest;
 use crate::places::best_available::BestAvailable;
 use crate::places::cart::parse_cart;
 use crate::places::dates::PurchaseDates;
-use crate::views::booking::{BookingView, booking_response};
+use crate::views::booking::{BookingView, booking_response, quote_response};
 
 endpoints! {
     exchange: OwnerOrSeller, Scope(BookingsWrite), KiB(512), Keyed;
@@ -51,6 +51,10 @@ pub(crate) struct NewExchange {
     /// With `remaining`, the buyer gets the seats with the labels of `seatIds` on all remaining dates. They must be as many
     /// as the old ones, and of the same categories. Only `give` can be added. Only for organisers.
     dates: Option<PurchaseDates>,
+    /// If true, nothing changes, and the answer has a `quote` with the sums. It does not check that the new places are
+    /// free. Only for a paid booking, and not with `bestAvailable` or for the `remaining` dates.
+    #[serde(default)]
+    dry_run: bool,
 }
 
 impl NewExchange {
@@ -124,6 +128,13 @@ pub(crate) async fn exchange(
     }
     let order = ExchangeOrder { give, give_seats, take, paid: None };
     let done = match dates {
+        Dates::Remaining if new.dry_run => {
+            return Err(Problem::field("dryRun", "is only for one date"));
+        }
+        Dates::One if new.dry_run => {
+            let quoted = Box::pin(quotes::exchange(&call, access, order)).await?;
+            return Box::pin(quote_response(&call.app, &call.caller, quoted)).await;
+        }
         Dates::One => exchanges::exchange(&call, access, order, new.paid).await?,
         Dates::Remaining => Box::pin(remaining_dates::reseat(&call, access, order)).await?,
     };

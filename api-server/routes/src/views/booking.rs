@@ -11,6 +11,7 @@ use api_app::money::payment::refund_refusals;
 use api_app::money::tender::TenderKind;
 use api_app::orders::details;
 use api_app::orders::holds::NewHold;
+use api_app::orders::one_date::quotes::Quoted;
 use api_app::shops::payments::{Attempt, CustomerOrder, OtherOwedRefund, OwedRefund, intent_of};
 use api_app::tickets::people::PersonView;
 use api_base::money::Amount;
@@ -37,6 +38,7 @@ use crate::places::areas::{self, BookedAreaView};
 use crate::schema::values;
 use crate::views::combined::CombinedView;
 use crate::views::moves::{MovedView, RefundKindView};
+use crate::views::quote::ChangeQuoteView;
 use crate::views::refusal::ProviderRefusalView;
 use crate::views::risk::RiskView;
 use crate::views::terms::{RefundPolicyView, TaxLineView};
@@ -185,6 +187,9 @@ pub(crate) struct BookingView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>)]
     return_fees: Option<Amount>,
+    /// Only in the answer to a refund or an exchange with `dryRun`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    quote: Option<Box<ChangeQuoteView>>,
     /// True if the booking was made at the desk. It then belongs to the organiser, and `userId` is only the clerk.
     /// Only in the answer to `GET /bookings/{bookingId}`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -319,6 +324,7 @@ impl BookingView {
             refund_policy: policy.map(|it| RefundPolicyView::of(it, &booking.currency)),
             risk: extras.risk.as_deref().filter(|_| is_manager).map(RiskView::of),
             return_fees: amount(movements::return_fees(booking)),
+            quote: None,
             at_desk: false,
             role: None,
             order_token: None,
@@ -441,6 +447,17 @@ pub(crate) async fn booking_response(
     booking: Answered<Booking>,
 ) -> Result<Response, Problem> {
     let view = build_view(app, caller, &booking).await.map_err(Problem::after_side_effect)?;
+    Ok(reply::json_at(StatusCode::OK, booking.at, &view))
+}
+
+/// Builds the response to a dry run: the booking as it is, with the sums of the change.
+pub(crate) async fn quote_response(
+    app: &App,
+    caller: &Caller,
+    Quoted { booking, quote }: Quoted,
+) -> Result<Response, Problem> {
+    let quote = Some(Box::new(ChangeQuoteView::of(quote, &booking.value.currency)));
+    let view = BookingView { quote, ..build_view(app, caller, &booking).await? };
     Ok(reply::json_at(StatusCode::OK, booking.at, &view))
 }
 

@@ -4,6 +4,7 @@ mod accounting;
 mod amounts;
 mod books;
 mod chargebacks;
+mod dry_runs;
 mod failed_refunds;
 mod manual_refunds;
 mod owed_refunds;

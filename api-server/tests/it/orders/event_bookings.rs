@@ -8,6 +8,7 @@ use rowlock_client::subject::user_id;
 use serde_json::json;
 
 use crate::harness::Server;
+use crate::support::box_office::BoxOffice;
 
 /// Eve, who has a strange name, paid for a seat and a place to stand; Alice, who has no account, holds a seat, and Bob
 /// gave his back. Returns the event.
@@ -107,4 +108,30 @@ async fn long_csv_export_is_complete_or_aborted() {
     // Nothing was sent yet, so the error can still be answered as a problem document.
     server.cluster.faults.readable.store(0, Ordering::SeqCst);
     http!(server, "organiser" GET "{path}?format=csv" => 503 "unavailable");
+}
+
+#[tokio::test]
+async fn list_and_csv_say_who_is_owed_money_after_a_cancellation() {
+    let office = BoxOffice::open().await;
+    let (server, event, seats) = (office.server(), &office.event, &office.seats);
+    let in_cash = office.sell("sam", &seats[..1], "cash", json!({"name": "Ann"})).await;
+    office.sell("sam", &seats[1..2], "card", json!({"name": "Ben"})).await;
+    office.sell("sam", &seats[3..4], "invoice", json!({"name": "Cy"})).await;
+    let path = format!("/events/{event}/bookings");
+    http!(server, "sam" GET "{path}?owed=true" => 200, .bookings len 0);
+
+    http!(server, "max" POST "/events/{event}/cancel" => 200);
+    let owed = format!("{path}?owed=true");
+    server.until_as(&owed, "sam", |reply| reply.list("/bookings").len() == 3).await;
+    http!(server, "max" POST "/bookings/{in_cash}/refunds/0/settle" {"reference": "till-1"} => 200);
+
+    http!(server, "sam" GET owed => .bookings[*].buyer.name == ["Ben", "Cy"], .bookings[*].refundOwed == [27.5, 11.5],
+        .bookings[*].refundOwedAtDesk == [27.5, 11.5], .bookings[*].paymentMethods == [["card"], ["invoice"]]);
+    http!(server, "sam" GET "{owed}&q=cy" => .bookings[*].buyer.name == ["Cy"]);
+    http!(server, "sam" GET "{path}?format=csv&payments=true" => has [
+        ",address,paymentMethod,refundOwed,refundOwedAtDesk\r\n",
+        ",Ann,,,cash,0.00,0.00\r\n",
+        ",Ben,,,card,27.50,27.50\r\n",
+        ",Cy,,,invoice,11.50,11.50\r\n"
+    ]);
 }

@@ -74,17 +74,9 @@ impl Swap {
         seats: &[u32],
         areas: &[AreaLine],
     ) -> Vec<(u32, Option<UserId>)> {
-        let mut open: BTreeMap<u16, u32> = areas.iter().map(|it| (it.area, it.count)).collect();
-        let mut comes_again = |number: u32| match booking.all_places().find(|it| it.0 == number) {
-            Some((_, Place::Seat(seat), _)) => seats.contains(&seat),
-            Some((_, Place::Area(area), _)) => {
-                let left = open.get_mut(&area).filter(|left| **left > 0);
-                left.map(|left| *left -= 1).is_some()
-            }
-            None => false,
-        };
+        let gone = places_not_taken_again(booking, &self.given, seats, areas);
         let given = self.given.iter().copied().zip(self.holders.iter().copied());
-        given.filter(|&(number, _)| !comes_again(number)).collect()
+        given.filter(|(number, _)| gone.contains(number)).collect()
     }
 
     /// Finds a transferred ticket whose holder would get a cheaper place, and returns the number of its place. Old and
@@ -95,6 +87,25 @@ impl Swap {
         let worse = pairs.find(|((no, to), (_, price))| to.is_some() && *price < cost(**no));
         worse.map(|((&no, _), _)| no)
     }
+}
+
+/// Returns those of the `given` places that are not among the new seats and areas.
+pub(super) fn places_not_taken_again(
+    booking: &Booking,
+    given: &[u32],
+    seats: &[u32],
+    areas: &[AreaLine],
+) -> Vec<u32> {
+    let mut open: BTreeMap<u16, u32> = areas.iter().map(|it| (it.area, it.count)).collect();
+    let mut comes_again = |number: u32| match booking.all_places().find(|it| it.0 == number) {
+        Some((_, Place::Seat(seat), _)) => seats.contains(&seat),
+        Some((_, Place::Area(area), _)) => {
+            let left = open.get_mut(&area).filter(|left| **left > 0);
+            left.map(|left| *left -= 1).is_some()
+        }
+        None => false,
+    };
+    given.iter().copied().filter(|&number| !comes_again(number)).collect()
 }
 
 /// Places gained in an exchange, and the difference in price.
@@ -265,13 +276,7 @@ impl Context<'_> {
         let Some(booking) = self.event.booking(swap.seq) else {
             return Err(Refusal::of(ErrorCode::BookingNotFound));
         };
-        let (seated, lines) = self.event.price_places(&seats, &areas, &types);
-        let priced = seated.iter().map(|(seat, price)| (Place::Seat(seat), price));
-        let open = lines.iter().flat_map(|line| {
-            let count = usize::try_from(line.count).unwrap_or(usize::MAX);
-            std::iter::repeat_n((Place::Area(line.area), line.price), count)
-        });
-        let mut added: Vec<(Place, u64)> = priced.chain(open).collect();
+        let mut added = self.event.at_current_prices(&seats, &areas, &types);
         if swap.stays.sold && self.outbox.version >= ClusterVersion::V2 {
             let priced_anew = self.event.keep_prices_paid(booking, &swap.given, &mut added, &types);
             self.event.check_types_on_sale(&priced_anew)?;
@@ -475,12 +480,28 @@ impl Event {
         is_fixed && moves.any(|it| it.plan.old == booking.id && it.state == MoveState::Done)
     }
 
+    /// Lists new places one by one, each with what it costs now.
+    pub(super) fn at_current_prices(
+        &self,
+        seats: &[u32],
+        areas: &[AreaLine],
+        types: &[u8],
+    ) -> Vec<(Place, u64)> {
+        let (seated, lines) = self.price_places(seats, areas, types);
+        let priced = seated.iter().map(|(seat, price)| (Place::Seat(seat), price));
+        let open = lines.iter().flat_map(|line| {
+            let count = usize::try_from(line.count).unwrap_or(usize::MAX);
+            std::iter::repeat_n((Place::Area(line.area), line.price), count)
+        });
+        priced.chain(open).collect()
+    }
+
     /// Gives each `added` place the price of a `given` place of the same category and ticket type, if one is left.
     /// Places that are taken again are paired first, and the others in order. A renewal's substitute was priced as the seat
     /// that it stands for, so it is paired by that seat's category first, and only then by its own.
     ///
     /// Returns the ticket types of the added places that are left without a pair.
-    fn keep_prices_paid(
+    pub(super) fn keep_prices_paid(
         &self,
         booking: &Booking,
         given: &[u32],

@@ -27,6 +27,7 @@ pub(crate) mod lost_refunds;
 pub mod members;
 pub(crate) mod moves;
 pub(crate) mod organiser_refunds;
+pub mod quotes;
 pub(crate) mod receipts;
 mod refund_reports;
 pub(crate) mod refunds;
@@ -47,6 +48,7 @@ use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::events::revenue::Revenue;
 use crate::record_key::RecordKey;
+use crate::seats::booking::Booking;
 use crate::seats::ledger::Money;
 
 /// Reference that marks a refund of zero as settled.
@@ -64,6 +66,22 @@ pub(crate) struct NewRefund {
     /// True if a refund of zero is settled as soon as it is recorded.
     pub settle_if_zero: bool,
     pub cause: Cause,
+}
+
+/// The division of the price of what a booking gives up.
+struct RefundParts {
+    /// The part that a bank has returned already.
+    absorbed: u64,
+    by_provider: u64,
+    by_desk: u64,
+}
+
+impl RefundParts {
+    fn of(booking: &Booking, price: u64, left_at_provider: u64) -> Self {
+        let absorbed = price.min(booking.chargeback_to_offset());
+        let by_provider = (price - absorbed).min(left_at_provider);
+        Self { absorbed, by_provider, by_desk: price - absorbed - by_provider }
+    }
 }
 
 /// A [`RefundDetail`] without its number.
@@ -117,11 +135,10 @@ impl Context<'_> {
         let id = booking.id;
         let money = booking.money.as_deref();
 
-        let absorbed = new_refund.price.min(booking.chargeback_to_offset());
-        let amount = new_refund.price - absorbed;
+        let RefundParts { absorbed, by_provider, by_desk } =
+            RefundParts::of(booking, new_refund.price, left_at_provider);
+        let amount = by_provider + by_desk;
         let direct = money.is_some_and(|money| money.direct);
-        let by_provider = amount.min(left_at_provider);
-        let by_desk = amount - by_provider;
 
         let first = booking.next_refund();
         let decided_ms = self.outbox.clock.now_ms;

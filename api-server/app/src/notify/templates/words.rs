@@ -109,10 +109,13 @@ impl Notification<'_> {
                     .map_or_else(|| self.refund_words(), |it| self.move_words(it));
             }
             Trigger::Changed(change) if change.place().is_none() && !has_tickets => {
-                (change.words().0, self.no_tickets_sentence().to_owned())
+                (change.words().0, paragraph(&[self.no_tickets_sentence(), &self.money_back()]))
             }
             Trigger::Changed(_) if self.refunded_places().len() > 1 => words_for_refunded_tickets(),
-            Trigger::Changed(change) => change.words(),
+            Trigger::Changed(change) => {
+                let (heading, tickets) = change.words();
+                (heading, paragraph(&[&tickets, &self.money_back()]))
+            }
             Trigger::TooLate => (
                 t!("Your payment came too late"),
                 t!(

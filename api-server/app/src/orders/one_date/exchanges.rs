@@ -41,6 +41,22 @@ async fn can_refund(app: &App, caller: &Caller, event: EventId) -> Result<bool, 
     Ok(is_in_scope && access::is_allowed_for_event(app, caller, Permission::Manage, event).await?)
 }
 
+/// Returns false if the booking's refund policy applies to the caller's exchange. Refuses a caller who may not make it.
+pub(super) async fn acts_as_staff(
+    Call { app, caller, .. }: &Call,
+    booking: &Booking,
+    order: &ExchangeOrder,
+    is_seller: bool,
+) -> Result<bool, Problem> {
+    // A seller who may not refund is treated as a customer.
+    let is_staff = is_seller
+        && (!reduces_places(booking, order) || can_refund(app, caller, booking.event).await?);
+    if !is_staff && booking.user != caller.user {
+        return Err(Permission::Manage.not_allowed());
+    }
+    Ok(is_staff)
+}
+
 /// Exchanges places of a booking. `paid` says how a seller took the difference in price.
 pub async fn exchange(
     call: &Call,
@@ -61,12 +77,7 @@ pub async fn exchange(
     }
     let booking = found.value;
     let mut order = ExchangeOrder { paid, ..order };
-    // A seller who may not refund is treated as a customer, so the event's refund policy applies.
-    let is_staff = is_staff
-        && (!reduces_places(&booking, &order) || can_refund(app, caller, booking.event).await?);
-    if !is_staff && booking.user != caller.user {
-        return Err(Permission::Manage.not_allowed());
-    }
+    let is_staff = acts_as_staff(call, &booking, &order, is_staff).await?;
 
     order.take.types = Box::pin(exchange_types::of_new_places(app, &booking, &order)).await?;
     submit(call, &booking, order, Some(caller.principal(is_staff)), call.request.key()).await

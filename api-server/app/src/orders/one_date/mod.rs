@@ -4,5 +4,6 @@
 
 mod exchange_types;
 pub mod exchanges;
+pub mod quotes;
 pub mod refunds;
 pub mod transfers;

@@ -41,7 +41,7 @@ fn duplicate_changes_notify_once_and_an_exchange_is_no_sale() {
         change(3, exchange::COMMAND, sold(UserId(4))),
     ]);
     let triggers: Vec<_> = batch.bookings.into_keys().collect();
-    let exchanged = Trigger::Changed(TicketChange::Exchanged { index: 3 });
+    let exchanged = Trigger::Changed(TicketChange::Exchanged { index: 3, refund: None });
     assert_eq!(triggers, [(booking, Trigger::Sold), (booking, exchanged)]);
     assert!(batch.reschedules.is_empty());
 }

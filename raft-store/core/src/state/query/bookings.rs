@@ -7,7 +7,7 @@ use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, BookingLocator, EventId, RequestKey, UserId};
 use rowlock_types::doors::{Attendance, RecordedScan, TicketVisit};
-use rowlock_types::money::Paper;
+use rowlock_types::money::{ExchangeOrder, Paper};
 use rowlock_types::risk::RiskView;
 use rowlock_types::{BookingView, BuyerRules, DoorCounts, SeatEntry, SeatHistory};
 
@@ -15,6 +15,7 @@ use crate::events::event::Event;
 use crate::events::keys::KeyOwner;
 use crate::events::revenue::Revenue;
 use crate::payments::cancellation::{RefundLine, refund_lines};
+use crate::payments::quotes::ChangeQuote;
 use crate::request::PAGE_MAX;
 use crate::seats::booking::{Booking, Place};
 use crate::state::{State, event_no_of};
@@ -153,6 +154,18 @@ impl State {
             if going.is_all { 0 } else { event.price_without(booking, &going.numbers).reduction };
         let reduction = event.price_of(booking).reduction.saturating_sub(remaining);
         Ok((going.price - fee, fee, reduction))
+    }
+
+    /// Returns the money of an exchange, or with an empty cart of a refund. With `by_customer`, the refund policy applies.
+    pub fn quote_change(
+        &self,
+        id: BookingId,
+        order: &ExchangeOrder,
+        by_customer: bool,
+    ) -> Result<ChangeQuote, ErrorCode> {
+        let (event, booking) = self.find_booking(id).ok_or(ErrorCode::BookingNotFound)?;
+        let at = (self.outbox.clock.now_ms, self.version());
+        event.quote_change(booking, order, by_customer, at).map_err(|refusal| refusal.code)
     }
 
     /// Returns an event's revenue totals.
