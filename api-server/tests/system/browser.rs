@@ -141,6 +141,16 @@ impl Browser {
         page
     }
 
+    /// Opens a page of the desk, such as `/events`, as a member of an organisation.
+    pub(crate) async fn at_desk_as(server: &Server, who: &str, path: &str) -> Self {
+        let mut page = Self::start(Screen::Desktop).await;
+        let token = server.token_of(who);
+        page.open(&format!("{}/desk/#token={token}", server.serve().await)).await;
+        page.see("Shifts").await;
+        page.run(&format!("location.hash = '#{path}'")).await;
+        page
+    }
+
     /// Opens a tab in a new Chromium with these options.
     pub(crate) async fn with(screen: Screen, options: &[&str]) -> Self {
         let chromium = Chromium::start(options).await;

@@ -78,13 +78,11 @@ async fn order_page_explains_a_chargeback_refunds_the_rest_and_deletes_a_buyer()
     page.check("order-charged-back").await;
 
     page.click("Refund").await;
-    page.see("Pay only the sum shown after you confirm. 2 tickets: the tickets stop working.")
-        .await;
+    page.see("2 tickets: €40.00 back").await;
     page.fill("Reason", "Ill").await;
     page.fill("How is it refunded?", "In cash").await;
     page.click("Refund").await;
     page.see("€40.00 is refunded.").await;
-    page.click("All right").await;
     page.see("In cash Paid €40.00").await;
 
     // This buyer has no email address, and so no link with which to delete their data.

@@ -223,6 +223,7 @@ async fn an_organiser_adds_two_taxes_rounds_cash_and_refunds_an_amount() {
         sold.text_at("/seats/0/section")
     );
     page.run(&choose).await;
+    page.see("The price stays the same.").await;
     page.check("exchange-at-price-paid").await;
     page.run("document.querySelector('.stays button.main').click()").await;
     page.see("The old tickets stop working").await;

@@ -13,6 +13,7 @@ mod browser;
 mod cancellations;
 mod checkout_page;
 mod combined_pages;
+mod desk;
 mod desk_money_pages;
 mod desk_pages;
 mod door_page;

@@ -123,17 +123,21 @@ export async function allDates(event) {
 /** The same choice for a page of settings. `element` is null if there are no other dates. */
 export async function changesForAllDates(event) {
   const read = async () => (event.runId ? (await api.get(`/events/${event.id}/dates/fields`)).fields : {});
-  const [{ others, box }, before] = await Promise.all([allDates(event), read()]);
+  const { others, box } = await allDates(event);
+  let before = {};
   const { element, isOn } = box();
   return {
     element,
+    /** Call it just before saving. With older values, a colleague's change of this date would go to the others too. */
+    async readBefore() {
+      before = await read();
+    },
     /** Applies the fields that the user has changed and saved. `edited` has their names, or the beginnings of those. */
     async apply(edited) {
       const after = await read();
       const fields = Object.keys({ ...before, ...after }).filter((field) => edited.some((name) => `${field}.`.startsWith(`${name}.`)));
       const changes = fields.map((field) => ({ field, from: before[field] ?? null })).filter(({ field, from }) => JSON.stringify(from) !== JSON.stringify(after[field] ?? null));
       if (isOn() && changes.length > 0) await applyToDates(t("Saved. Now the other dates"), event, others, { changes });
-      for (const field of fields) before[field] = after[field];
     },
   };
 }

@@ -4,6 +4,7 @@ import * as api from "../shared/api.js";
 import { el } from "../shared/dom.js";
 import { t } from "../shared/texts.js";
 import { field, form, say } from "../shared/ui.js";
+import { editedValues, saveFields } from "./edits.js";
 import { reload } from "./parts.js";
 import { PICTURE_TYPES, sendPicture, shownAs } from "./poster.js";
 import { who } from "./who.js";
@@ -11,6 +12,7 @@ import { who } from "./who.js";
 const WHITE = "#ffffff";
 const CONTRAST_MIN = 4.5;
 const TEXTS = ["about", "website", "slug", "privacy", "accessibility"];
+const LABELS = { about: t("Introduction"), website: t("Website"), slug: t("Short name"), privacy: t("Your additions to the privacy notice"), accessibility: t("Access to your halls"), colour: t("Colour of buttons and links"), headerColour: t("Colour of the header"), host: t("Host name") };
 
 const channels = (colour) => [1, 3, 5].map((at) => parseInt(colour.slice(at, at + 2), 16));
 
@@ -64,12 +66,15 @@ export default async function brandPage({ organisation: id, query }) {
 
   const removesHost = el("input", { type: "checkbox", name: "removesHost" });
   const refuse = (name, detail) => new api.Problem(422, { field: name, detail });
-  async function send(values) {
-    const change = { ...Object.fromEntries(TEXTS.map((name) => [name, values[name]])), colour: values.colour, headerColour: values.headerColour === WHITE ? "" : values.headerColour };
+  async function send(values, _form, touched) {
+    const typed = { ...Object.fromEntries(TEXTS.map((name) => [name, values[name]])), colour: values.colour, headerColour: values.headerColour === WHITE ? "" : values.headerColour };
     // People paste the address of a page.
-    if (setsHost) change.host = values.host.trim().replace(/^https?:\/\/|\/$/g, "");
-    else if (removesHost.checked) change.host = "";
-    await api.patch(`${path}/brand`, change).catch((problem) => {
+    if (setsHost) typed.host = values.host.trim().replace(/^https?:\/\/|\/$/g, "");
+    const changes = editedValues(typed, touched, brand);
+    if (!setsHost && removesHost.checked) changes.host = "";
+    // The form proposes a short name.
+    if (!brand.slug && values.slug) changes.slug = values.slug;
+    await saveFields(api.patch, `${path}/brand`, brand, changes, { labels: LABELS }).catch((problem) => {
       if (problem.status === 409 && problem.field) throw refuse(problem.field, t("This name is taken. Choose another."));
       if (problem.field === "slug") throw refuse("slug", t("Use letters from a to z, digits and hyphens."));
       if (problem.field === "host") throw refuse("host", t("Write a name such as tickets.example.org."));

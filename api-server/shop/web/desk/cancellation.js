@@ -5,6 +5,7 @@ import { el } from "../shared/dom.js";
 import { count, money, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { ask, doing, field, say, select } from "../shared/ui.js";
+import { whoIsTold } from "./who-is-told.js";
 
 /** Grace periods in seconds. The first is the default. */
 const GRACE_PERIODS = [
@@ -22,8 +23,8 @@ async function consequences(event) {
   const back = taken.provider + taken.cash + taken.card + taken.invoice + (taken.imported ?? 0) - taken.refunded - taken.chargedBack;
   const tickets = t("{0} will stop working.", count(events[0].total.tickets, "ticket"));
   const owed = back > 0 ? t("{0} Their buyers get {1} back.", tickets, money(back, taken.currency)) : t("{0} Nothing has to be refunded.", tickets);
-  const cash = taken.cash + taken.card + taken.invoice + (taken.imported ?? 0) > 0 && t("What was paid at the desk has to be refunded there; the list of orders shows to whom.");
-  return [t("{0} Everybody who has tickets gets an email.", owed), cash].filter(Boolean);
+  const cash = taken.cash + taken.card + taken.invoice + (taken.imported ?? 0) > 0 && t("You pay back yourself what was paid at the desk. Orders then lists these buyers under “Refund owed”.");
+  return [owed, cash, whoIsTold(event)].filter(Boolean);
 }
 
 /** Cancels the event, and reports what the server did. */

@@ -14,10 +14,12 @@ export const PLACES_MAX = 100;
 
 /** Names the colours of the map, with the price of the first ticket type. */
 function categoryKey(hall, event, type) {
+  // Only managers get the event's `prices`, but everybody gets those of its places.
+  const priceOf = (category) => type?.prices[category] ?? (hall.seats.find((seat) => seat.category === category) ?? hall.areas.find((area) => area.category === category))?.price ?? 0;
   const item = ({ name, colour }) => {
     const dot = el("span.dot");
     dot.style.backgroundColor = colour;
-    return el("li", dot, `${name} `, el("b", money(type?.prices[name] ?? event.prices[name], event.currency)));
+    return el("li", dot, `${name} `, el("b", money(priceOf(name), event.currency)));
   };
   return el("ul.key", categories(hall).map(item));
 }

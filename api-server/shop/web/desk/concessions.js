@@ -14,7 +14,7 @@ import { priceField, pricesOf } from "./seasons.js";
  */
 export async function concessionFields({ eventId, currency, categories, saved = [] }) {
   /** @type {{ ticketTypes?: { name: string }[] }} */
-  const { ticketTypes = [] } = await api.get(`/events/${eventId}/prices`).catch(() => ({}));
+  const { ticketTypes = [] } = await api.get(`/events/${eventId}/prices`);
   const names = [...new Set([...ticketTypes.slice(1), ...saved].map(({ name }) => name))];
 
   /** @type {(at: number, category: string) => string} */

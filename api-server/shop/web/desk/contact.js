@@ -4,6 +4,7 @@ import * as api from "../shared/api.js";
 import { el } from "../shared/dom.js";
 import { t } from "../shared/texts.js";
 import { form, say } from "../shared/ui.js";
+import { saveFields } from "./edits.js";
 import { contactField } from "./legal.js";
 
 /**
@@ -17,7 +18,7 @@ export async function contactQuestion(id, me) {
   const mayChange = me.role === "admin" || me.organisations.some((it) => it.id === id && it.role === "owner");
   /** @param {{email: string}} values */
   const send = async ({ email }) => {
-    await api.patch(`/organisations/${id}`, { email: email.trim() });
+    await saveFields(api.patch, `/organisations/${id}`, organisation, { email: email.trim() });
     say(t("Buyers can reach you now."));
     card.remove();
   };

@@ -43,8 +43,7 @@ export default async function dates({ event: id, me }) {
     await forEachDate(t("Publishing"), drafts, event.timeZone, (date) => api.post(`/events/${date.id}/publish`));
     reload();
   }, "main");
-  // Like grace periods, runs need cluster version 2.
-  const adding = event.maxGraceSeconds > 0 ? addForm(event, all, hasLateCodes) : el("p.soft", t("Dates can be added once the operator has finalised the upgrade."));
+  const adding = addForm(event, all, hasLateCodes);
   return el(
     "div.stack.wide",
     eventHead(event, me, "dates"),

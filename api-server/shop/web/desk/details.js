@@ -2,61 +2,77 @@
 
 import * as api from "../shared/api.js";
 import { el } from "../shared/dom.js";
-import { count, local, moment, when } from "../shared/format.js";
+import { local, moment, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { ask, dialog, field, form, say, select } from "../shared/ui.js";
 import { changesForAllDates, movedEnds } from "./all-dates.js";
+import { editedValues, saveFields } from "./edits.js";
 import { kinds } from "./new-event.js";
 import { eventHead, reload } from "./parts.js";
 import { posterField } from "./poster.js";
+import { whoIsTold } from "./who-is-told.js";
 
-/** Fields of the form that move with the beginning, and their names in the event. */
-const FOLLOWING = { doors: "doorsDate", end: "endDate", saleEnd: "saleEndDate", deskEnd: "deskSaleEndDate" };
-/** The API's names of fields that other dates can take over, where the form has other names. */
-const FIELDS = { saleStart: "saleStartDate", doors: "times.doorsMinutesBefore", end: "times.endMinutesAfter", saleEnd: "times.saleEndMinutesAfter", deskEnd: "times.deskSaleEndMinutesAfter" };
+/** The form's fields for times, and their names in the event. */
+const TIMES = { date: "date", saleStart: "saleStartDate", doors: "doorsDate", end: "endDate", saleEnd: "saleEndDate", deskEnd: "deskSaleEndDate" };
+/** Those that move with the beginning. */
+const FOLLOWING = ["doors", "end", "saleEnd", "deskEnd"];
+/** The names under which other dates take times over, where they differ from those in the event. */
+const RUN_FIELDS = { doorsDate: "times.doorsMinutesBefore", endDate: "times.endMinutesAfter", saleEndDate: "times.saleEndMinutesAfter", deskSaleEndDate: "times.deskSaleEndMinutesAfter" };
 
 export default async function details({ event: id, me }) {
-  const event = await api.get(`/events/${id}`);
+  const path = `/events/${id}`;
+  const event = await api.get(path);
   const zone = event.timeZone;
   const shown = (time) => (time ? local(time, zone) : "");
-  const time = (text) => (text === "" ? null : moment(text, zone));
-  // Like grace periods, the desk's own end needs cluster version 2.
-  const hasDeskEnd = event.maxGraceSeconds > 0;
   const canSetEnds = !event.saleEndIsFinal;
   const run = await changesForAllDates(event);
   const poster = posterField(event.imageUrl, () => event.organisationId);
+  /** The event as this page has loaded it, with what it has saved since. */
+  const seen = { ...event };
+  /** Fields that are saved for this date, and not yet offered to the others. */
+  const done = new Set();
+
+  async function save(send, part, changes) {
+    const answer = await saveFields(send, path + part, seen, changes, event);
+    Object.keys(changes).forEach((name) => done.add(name));
+    return answer;
+  }
+
+  async function send(values, _form, touched) {
+    const editedTimes = (...names) => {
+      const edited = names.filter((name) => touched.has(name) && values[name] !== shown(seen[TIMES[name]]));
+      return Object.fromEntries(edited.map((name) => [TIMES[name], values[name] === "" ? null : moment(values[name], zone)]));
+    };
+    const { name, category, description, soldBy } = values;
+    const texts = { name, category, description, soldBy, imageUrl: await poster.url() };
+    const changes = { ...editedValues(texts, touched, seen), ...editedTimes("date", "saleStart") };
+    if (changes.date && event.status !== "DRAFT" && !(await askToMove(event, changes.date))) return false;
+    if (done.size === 0) await run.readBefore();
+
+    const movedByMs = changes.date ? Date.parse(changes.date) - Date.parse(seen.date) : 0;
+    const saved = await save(api.patch, "", changes).catch((problem) => {
+      if (problem.body?.conflictingEventId) problem.message = t("This run already has a performance on {0}. Choose another time, or move the visitors there.", when(changes.date, zone));
+      throw problem;
+    });
+    // The server has moved the other times with the date. One that is elsewhere now was changed by a colleague.
+    for (const key of FOLLOWING.map((name) => TIMES[name]).filter((key) => seen[key] && movedByMs !== 0)) {
+      seen[key] = new Date(Date.parse(seen[key]) + movedByMs).toISOString().replace(".000Z", "Z");
+    }
+
+    const ends = editedTimes("saleEnd", "deskEnd");
+    // On some clusters a desk end that is left out would follow the online end, unlike the form's field.
+    if ("saleEndDate" in ends && !("deskSaleEndDate" in ends)) ends.deskSaleEndDate = seen.deskSaleEndDate ?? null;
+    await save(api.put, "/sale-end", ends);
+    await save(api.put, "/times", editedTimes("doors", "end"));
+
+    if (saved?.warnings) await dialog(t("Codes have moved with the date"), (close) => [el("p", movedEnds(saved.warnings, zone)), el("div.line.end", el("button.main", { type: "button", onclick: close }, t("Close")))]);
+    await run.apply([...done].filter((name) => name !== "soldBy").map((name) => RUN_FIELDS[name] ?? name));
+    say(t("Saved."));
+    reload();
+  }
+
   const fields = form(
-    {
-      action: t("Save"),
-      guard: true,
-      async send({ date, saleStart, saleEnd, deskEnd, doors, end, soldBy, ...texts }) {
-        const isMoved = date !== shown(event.date);
-        const begins = isMoved ? moment(date, zone) : event.date;
-        if (isMoved && event.status !== "DRAFT") {
-          const { events } = await api.get("/reports/sales", { events: id });
-          const { tickets } = events[0].total;
-          const sure = await ask(t("Move the event?"), t("It will begin on {0}. {1}", when(begins, zone), tickets > 0 ? t("An email tells the buyers of the {0} that are sold.", count(tickets, "ticket")) : t("Nobody has a ticket yet.")), { action: t("Move it") });
-          if (!sure) return false;
-        }
-        // The server moves the other times with the date, so the fields are compared with its answer.
-        const saved = await api.patch(`/events/${id}`, { ...texts, soldBy: soldBy === event.soldBy ? undefined : soldBy, imageUrl: await poster.url(), date: begins, saleStartDate: moment(saleStart, zone) }).catch((problem) => {
-          if (problem.body?.conflictingEventId) problem.message = t("This run already has a performance on {0}. Choose another time, or move the visitors there.", when(begins, zone));
-          throw problem;
-        });
-        const ends = {};
-        if (canSetEnds && saleEnd !== shown(saved.saleEndDate)) ends.saleEndDate = time(saleEnd);
-        if (canSetEnds && hasDeskEnd && deskEnd !== shown(saved.deskSaleEndDate)) ends.deskSaleEndDate = time(deskEnd);
-        // On some clusters a desk end that is left out would follow the online end, unlike the form's field.
-        if (hasDeskEnd && "saleEndDate" in ends && !("deskSaleEndDate" in ends)) ends.deskSaleEndDate = saved.deskSaleEndDate ?? null;
-        if (Object.keys(ends).length > 0) await api.put(`/events/${id}/sale-end`, ends);
-        const isOther = doors !== shown(saved.doorsDate) || end !== shown(saved.endDate);
-        if (isOther) await api.put(`/events/${id}/times`, { doorsDate: time(doors), endDate: time(end) });
-        if (saved.warnings) await dialog(t("Codes have moved with the date"), (close) => [el("p", movedEnds(saved.warnings, zone)), el("div.line.end", el("button.main", { type: "button", onclick: close }, t("Close")))]);
-        await run.apply([...edited].filter((name) => name !== "soldBy").map((name) => FIELDS[name] ?? name));
-        say(t("Saved."));
-        reload();
-      },
-    },
+    { action: t("Save"), guard: true, send },
     field(t("Name"), { name: "name", value: event.name, required: true, maxlength: 255 }),
     el(
       "div.columns",
@@ -64,8 +80,8 @@ export default async function details({ event: id, me }) {
       field(t("Doors open"), { type: "datetime-local", name: "doors", value: shown(event.doorsDate), optional: true }),
       field(t("Ends"), { type: "datetime-local", name: "end", value: shown(event.endDate), optional: true, hint: t("For the buyers' calendars.") }),
       field(t("Sale opens"), { type: "datetime-local", name: "saleStart", value: local(event.saleStartDate, zone), required: true }),
-      canSetEnds && field(hasDeskEnd ? t("Online sale ends") : t("Sale ends"), { type: "datetime-local", name: "saleEnd", value: shown(event.saleEndDate), optional: true, hint: t("Otherwise when the event begins.") }),
-      canSetEnds && hasDeskEnd && field(t("Desk sale ends"), { type: "datetime-local", name: "deskEnd", value: shown(event.deskSaleEndDate), optional: true, hint: t("Otherwise when the event is over.") }),
+      canSetEnds && field(t("Online sale ends"), { type: "datetime-local", name: "saleEnd", value: shown(event.saleEndDate), optional: true, hint: t("Otherwise when the event begins.") }),
+      canSetEnds && field(t("Desk sale ends"), { type: "datetime-local", name: "deskEnd", value: shown(event.deskSaleEndDate), optional: true, hint: t("Otherwise when the event is over.") }),
     ),
     el("p.small.soft", t("By the clocks of the hall ({0}).", zone.replaceAll("_", " "))),
     field(t("Category"), { name: "category", value: event.category, required: true, maxlength: 255, list: "kinds" }),
@@ -82,10 +98,14 @@ export default async function details({ event: id, me }) {
     // A year that is being typed is not a date yet.
     if (target.name !== "date" || !/^(19[7-9]\d|[2-9]\d{3})-/.test(target.value)) return;
     const byMs = Date.parse(moment(target.value, zone)) - Date.parse(moment(shown(event.date), zone));
-    for (const [name, key] of Object.entries(FOLLOWING)) {
+    for (const name of FOLLOWING) {
+      const key = TIMES[name];
       const input = fields.querySelector(`[name="${name}"]`);
       if (input && event[key] && !edited.has(name)) input.value = local(Date.parse(event[key]) + byMs, zone);
     }
   });
   return el("div.stack.wide", eventHead(event, me, "details"), el("section.card.readable", fields));
 }
+
+const askToMove = (event, begins) =>
+  ask(t("Move the event?"), [t("It will begin on {0}.", when(begins, event.timeZone)), whoIsTold(event)], { action: t("Move it") });

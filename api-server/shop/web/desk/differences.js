@@ -11,7 +11,7 @@ import { ask } from "../shared/ui.js";
 
 const TEXT_CHARS_MAX = 80;
 /** The words for the API's names in a field, such as `fees.Service.amount`. Other names are the organiser's. */
-const WORDS = new Map(Object.entries({
+export const WORDS = new Map(Object.entries({
   name: t("Name"),
   description: t("What buyers should know"),
   category: t("Category"),

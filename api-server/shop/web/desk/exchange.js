@@ -1,5 +1,5 @@
 // Exchanges the seats of an order. If the new ones cost more, the difference is paid at the desk; if less, it is
-// refunded.
+// refunded. The server names the sum first.
 
 import * as api from "../shared/api.js";
 import { el, fill } from "../shared/dom.js";
@@ -7,11 +7,13 @@ import { count, money, sum } from "../shared/format.js";
 import { hall as read } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { doing, field, form, say } from "../shared/ui.js";
-import { inCash, sendRounded } from "./cash.js";
+import { sendRounded } from "./cash.js";
 import { chooser } from "./chooser.js";
 import { offerKeptSeats } from "./kept-seats.js";
 import { placesOf } from "./parts.js";
 import { onlyThisDate } from "./purchase.js";
+import { inTender, payersText, quoteExchange } from "./quote.js";
+import { newRefunds, refundedText, settleRefund, tellRefunded, tenderField } from "./refund.js";
 
 export default async function exchange({ order: id, me, signal }) {
   const booking = await api.get(`/bookings/${id}`);
@@ -23,9 +25,9 @@ export default async function exchange({ order: id, me, signal }) {
   // `lines` has the booking's seats, and then its areas.
   const sold = [...booking.seats.map((it) => [it, hall.seats]), ...(booking.areas ?? []).map((it) => [it, hall.areas])];
   const kinds = sold.map(([it, all]) => ({ category: all.find(({ id }) => id === (it.id ?? it.areaId))?.category, type: it.ticketType, each: it.price }));
-  const old = lines.map(({ words, price, places }, at) => ({ ...kinds[at], words, price, places, input: el("input", { type: "checkbox", checked: true, onchange: () => show() }) }));
+  const old = lines.map(({ words, places }, at) => ({ ...kinds[at], words, places, input: el("input", { type: "checkbox", checked: true, onchange: () => show() }) }));
   const side = el("section.card.stack.stays", { "aria-live": "polite" });
-  const { ticketTypes: onSale = [], cashStep } = await api.get(`/events/${event.id}/prices`).catch(() => ({}));
+  const { ticketTypes: onSale = [] } = await api.get(`/events/${event.id}/prices`);
   // Without a type on sale, a removed one would be the only choice, and would bar every other category.
   const types = booking.status === "CONFIRMED" && onSale.length > 0 ? [...onSale, ...removedTypes(kinds, onSale)] : onSale;
   // New seats take over the types of the old ones, so that a ticket for Saturday doesn't become one for Friday.
@@ -36,27 +38,31 @@ export default async function exchange({ order: id, me, signal }) {
   };
   const places = chooser({ event, hall, signal, types, nextType, isLive: !booking.seasonId, changed: () => show(), label: t("Choose the new seats") });
 
-  const send = async (paid) => {
-    const give = old.filter(({ input }) => input.checked).flatMap((line) => line.places);
-    await api.post(`/bookings/${booking.bookingId}/exchange`, { ...places.cart(), givePlaces: give, ...(paid && { paid }) });
-    say(booking.buyer?.email ? t("Changed. The old tickets stop working; the new ones go to {0}.", booking.buyer.email) : t("Changed. The old tickets stop working; the new ones are in the order."));
-    location.hash = back;
-  };
+  const sums = el("div.stack");
+  /** Counts the choices, so that the sums of an earlier one are never shown. */
+  let choices = 0;
 
   function show() {
-    const going = old.filter(({ input }) => input.checked);
-    const coming = atPricesPaid(places.lines(), going, types[0]?.name, event.currency);
-    const more = sum([...coming.map(({ price }) => price), ...going.map(({ price }) => -price)], event.currency);
-    const row = ({ words, price, types }) => el("tr", el("td", words, types), el("td.number", money(price, event.currency)));
-    const gives = going.reduce((all, line) => all + line.places.length, 0);
-    const gets = coming.reduce((all, line) => all + line.places, 0);
+    const going = old.filter(({ input }) => input.checked).flatMap((line) => line.places);
+    const coming = places.lines();
     fill(
       side,
       el("fieldset", el("legend", t("Current seats")), old.map(({ words, input }) => el("label.check", input, words))),
       el("h2", t("New seats")),
-      coming.length === 0 ? el("p.soft", t("Choose {0} on the map.", count(gives, "seat"))) : el("table.bill", el("tbody", coming.map(row))),
-      coming.length > 0 && gives > 0 && (more > 0 ? difference(more, event, cashStep, send) : [more < 0 && el("p", t("{0} less. The difference is refunded.", money(-more, event.currency))), doing(gets < gives ? t("Change, and refund {0}", count(gives - gets, "ticket")) : t("Change seats"), () => send(), "main")]),
+      coming.length === 0 ? el("p.soft", t("Choose {0} on the map.", count(going.length, "seat"))) : el("table.bill", el("tbody", coming.map(({ words, types }) => el("tr", el("td", words, types))))),
+      sums,
     );
+
+    const choice = (choices += 1);
+    const isComplete = coming.length > 0 && going.length > 0;
+    fill(sums, isComplete && el("p.waits", t("Loading")));
+    if (!isComplete) return;
+
+    const request = { ...places.cart(), givePlaces: going };
+    const fewer = going.length - coming.reduce((all, line) => all + line.places, 0);
+    const showIfCurrent = (...content) => choice === choices && fill(sums, content);
+    const offer = (quoted, notice) => showIfCurrent(notice, confirmation(quoted, request, { fewer, mayPay: me.manages(event), offer }));
+    quoteExchange(booking.bookingId, request).then(offer, (problem) => showIfCurrent(el("p.notice.danger", problem.message), el("div", doing(t("Try again"), show))));
   }
   show();
   return el("div.stack.wide", el("a.small", { href: back }, `← ${booking.bookingReference}`), el("div.line.apart", el("h1", t("Change seats")), event.runId && el("a.button", { href: `${back}/move` }, t("Move to another date"))), onlyThisDate(booking, event), me.sells(event) ? el("div.sides", places.element, side) : el("p", t("Only those who sell for this event can change its seats.")));
@@ -71,55 +77,70 @@ function removedTypes(kinds, onSale) {
   return [...removed].map(([name, prices]) => ({ name, prices }));
 }
 
-/** Gives new places the price that was paid for old ones of the same category and ticket type, as the server does. */
-function atPricesPaid(coming, going, defaultType, currency) {
-  const left = going.flatMap((line) => line.places.map(() => line));
-  return coming.map((line) => {
-    const prices = Array.from({ length: line.places }, () => {
-      const at = left.findIndex((old) => old.category === line.category && (old.type ?? defaultType) === line.type);
-      return at < 0 ? line.price / line.places : left.splice(at, 1)[0].each;
-    });
-    return { ...line, price: sum(prices, currency) };
-  });
+/**
+ * Returns the form that shows the sums of an exchange, and makes it. `booking` has its `quote`, and `fewer` is the number
+ * of tickets that it loses. `offer(booking, notice)` replaces the form if the sums have changed.
+ */
+function confirmation(booking, request, { fewer, mayPay, offer }) {
+  const { bookingId, quote, currency } = booking;
+  const amount = (value) => money(value, currency);
+  const effect = el("p");
+
+  async function send({ tender = "", reference }) {
+    // A repeat can't be quoted, since its places have gone.
+    const now = await quoteExchange(bookingId, request).catch(() => booking);
+    if (JSON.stringify(now.quote) !== JSON.stringify(quote)) return offer(now, el("p.notice.warn", t("The sum has changed. Check it, and confirm again.")));
+
+    const exchange = (more) => api.post(`/bookings/${bookingId}/exchange`, { ...request, ...more });
+    const pay = (paid) => exchange({ paid: { tender, amount: paid, reference: reference || t("desk, change of seats") } });
+    const done = await (quote.toPay > 0 ? sendRounded(pay, inTender(quote.toPay, tender, quote, currency), quote.toPay) : exchange());
+    await payOut(now, done, tender);
+
+    say(booking.buyer?.email ? t("Changed. The old tickets stop working; the new ones go to {0}.", booking.buyer.email) : t("Changed. The old tickets stop working; the new ones are in the order."));
+    location.hash = `#/orders/${booking.bookingReference}`;
+  }
+
+  function explain() {
+    const tender = it.elements.tender?.value ?? "";
+    if (quote.toPay > 0) {
+      const due = inTender(quote.toPay, tender, quote, currency);
+      effect.textContent = due === quote.toPay ? "" : t("Rounded for cash: {0}", amount(due));
+    } else {
+      const atDesk = tender ? { now: inTender(quote.atDesk, tender, quote, currency), later: 0 } : { now: 0, later: quote.atDesk };
+      effect.textContent = payersText({ byProvider: quote.byProvider, ...atDesk }, currency);
+    }
+  }
+
+  const way = (value, words) => el("label.choice", el("input", { type: "radio", name: "tender", value, checked: value === "cash" }), words);
+  const payment = () => [
+    el("div.total", el("span", t("Difference to pay")), el("span.number", amount(quote.toPay))),
+    el("fieldset", el("legend.unseen", t("Paid by")), el("div.choices.three", way("cash", t("Cash")), way("card", t("Card")), way("invoice", t("Invoice")))),
+    effect,
+    field(t("Receipt number"), { name: "reference", optional: true, maxlength: 255 }),
+  ];
+  const refund = () => [
+    el("p.strong", quote.toRefund > 0 || quote.returnFee > 0 ? t("The buyer gets {0} back.", amount(quote.toRefund)) : t("The price stays the same.")),
+    quote.returnFee > 0 && el("p.soft", t("A return fee of {0} is deducted.", amount(quote.returnFee))),
+    mayPay && quote.atDesk > 0 && tenderField(booking, { isOwedByDesk: true }),
+    effect,
+  ];
+  const action = quote.toPay > 0 ? t("Paid, change seats") : fewer > 0 ? t("Change, and refund {0}", count(fewer, "ticket")) : t("Change seats");
+  const it = form({ action, send }, quote.toPay > 0 ? payment() : refund());
+  it.addEventListener("input", explain);
+  explain();
+  return it;
 }
 
 /**
- * Asks for the difference. Fees may rise with the prices: then the server names the full sum, and that is asked for.
+ * Records the payment of the refund that an exchange leaves to the desk, so that it counts in the shift. If the exchange
+ * has recorded another sum than its quote, or the payment can't be recorded, the refund stays owed and the clerk is told.
  */
-function difference(more, event, cashStep, send) {
-  const rounded = el("p.soft", { role: "status" });
-  const amount = field(t("Difference to pay"), { type: "number", name: "amount", inputmode: "decimal", min: 0, step: "any", value: more, required: true });
-  const way = (value, words) => el("label.choice", el("input", { type: "radio", name: "tender", value, checked: value === "cash" }), words);
-  const due = (tender, exact) => (tender === "cash" ? inCash(exact, cashStep, event.currency) : exact);
-  const showRounded = () => {
-    const exact = Number(it.elements.amount.value);
-    const cash = due(it.elements.tender.value, exact);
-    rounded.textContent = cash === exact ? "" : t("Rounded for cash: {0}", money(cash, event.currency));
-  };
-  const it = form(
-    {
-      action: t("Paid, change seats"),
-      async send({ tender, amount, reference }, { elements }) {
-        try {
-          const pay = (amount) => send({ tender, amount, reference: reference || t("desk, change of seats") });
-          await sendRounded(pay, due(tender, Number(amount)), Number(amount));
-        } catch (problem) {
-          const { difference, totalAmount = difference } = problem.body ?? {};
-          if (totalAmount === undefined) throw problem;
-          // A discount or a refunded amount covers the difference.
-          if (totalAmount === 0) return send();
-          elements.amount.value = totalAmount;
-          showRounded();
-          throw new api.Problem(problem.status, { detail: t("With fees the difference is {0}. Take that, and send it again.", money(totalAmount, event.currency)), field: "amount" });
-        }
-      },
-    },
-    amount,
-    el("fieldset", el("legend.unseen", t("Paid by")), el("div.choices.three", way("cash", t("Cash")), way("card", t("Card")), way("invoice", t("Invoice")))),
-    rounded,
-    field(t("Receipt number"), { name: "reference", optional: true, maxlength: 255 }),
-  );
-  it.addEventListener("input", showRounded);
-  showRounded();
-  return it;
+async function payOut(before, after, tender) {
+  const { quote, currency } = before;
+  const refunds = newRefunds(before, after);
+  const owed = refunds.find(({ paidBy, status }) => paidBy === "DESK" && status === "OWED");
+  const tell = () => tellRefunded(refundedText(refunds, currency));
+
+  if (sum(refunds.map(({ amount }) => amount), currency) !== quote.toRefund) return tell();
+  if (owed && tender) await settleRefund(before, owed, tender).catch(tell);
 }

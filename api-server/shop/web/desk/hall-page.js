@@ -6,6 +6,7 @@ import { number } from "../shared/format.js";
 import { categories, hall as read, placesWords } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { field, form, say } from "../shared/ui.js";
+import { editedValues, saveFields } from "./edits.js";
 import { hallMap } from "./hall-map.js";
 
 export default async function hallPage({ hall: id, me }) {
@@ -16,8 +17,9 @@ export default async function hallPage({ hall: id, me }) {
     {
       action: t("Save"),
       main: false,
-      async send(values) {
-        await api.patch(`/venues/${id}`, values);
+      async send(values, _form, touched) {
+        const labels = { city: t("City"), country: t("Country"), timeZone: t("Time zone") };
+        await saveFields(api.patch, `/venues/${id}`, venue, editedValues(values, touched, venue), { labels });
         say(t("Saved. Upcoming events there show the new address, too."));
       },
     },

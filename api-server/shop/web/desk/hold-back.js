@@ -7,6 +7,7 @@ import { hall as read, seatName } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { doing, field, form, say, select } from "../shared/ui.js";
 import { chooser } from "./chooser.js";
+import { saveEdit } from "./edits.js";
 import { eventHead, reload } from "./parts.js";
 
 /** Limit of seats in one request, set by the API. */
@@ -20,6 +21,11 @@ export default async function holdBack({ event: id, me, signal }) {
   const places = chooser({ event, hall, signal, may: "AB", many: true, standing: false, most: SEATS_MAX, changed: () => show(), label: t("Choose seats to hold back, or to sell again") });
 
   const free = (seatIds, removed = false) => api.post(`/events/${id}/unblock-seats${removed ? "?includeRemoved=true" : ""}`, { seatIds });
+  /** An area has one block, which a new one replaces. */
+  const blockPlaces = (block) => {
+    const original = blocked.places.find(({ areaId }) => areaId === block.areaId) ?? {};
+    return saveEdit(api.put, `/events/${id}/blocked-places`, original, block, { labels: { quantity: t("Standing places"), reason: t("Reason") } });
+  };
   const removedIds = new Set(blocked.seats.filter((it) => it.removed).flatMap((it) => it.seatIds));
 
   function show() {
@@ -48,7 +54,7 @@ export default async function holdBack({ event: id, me, signal }) {
 
   const now = [
     ...blocked.seats.map(({ reason, seatIds, removed }) => [removed ? t("Removed from the plan") : reason, count(seatIds.length, "seat"), () => free(seatIds, removed)]),
-    ...blocked.places.map(({ reason, areaId, name, quantity }) => [reason, `${name}: ${count(quantity, "standing place")}`, () => api.put(`/events/${id}/blocked-places`, { areaId, quantity: 0, reason })]),
+    ...blocked.places.map(({ reason, areaId, name, quantity }) => [reason, `${name}: ${count(quantity, "standing place")}`, () => blockPlaces({ areaId, quantity: 0, reason })]),
   ];
   const line = ([reason, what, undo]) =>
     el("li.line.apart", el("span", el("strong", reason), el("br"), el("span.small.soft", what)), doing(t("Sell again"), async () => {
@@ -65,14 +71,14 @@ export default async function holdBack({ event: id, me, signal }) {
       el(
         "div.stack",
         hall.seats.length > 0 && side,
-        hall.areas.length > 0 && standing(id, hall),
+        hall.areas.length > 0 && standing(hall, blockPlaces),
         el("section.card.stack", el("h2", t("Held back now")), now.length > 0 ? el("ul.plain.stack", now.map(line)) : el("p.soft", t("Everything is for sale."))),
       ),
     ),
   );
 }
 
-function standing(id, hall) {
+function standing(hall, blockPlaces) {
   const areas = hall.areas.map((area) => [area.id, t("{0} ({1} available)", area.name, area.free)]);
   return el(
     "section.card.stack",
@@ -82,7 +88,7 @@ function standing(id, hall) {
         action: t("Hold back"),
         main: false,
         async send({ areaId, quantity, reason }) {
-          await api.put(`/events/${id}/blocked-places`, { areaId, quantity: Number(quantity), reason });
+          await blockPlaces({ areaId, quantity: Number(quantity), reason });
           reload();
         },
       },

@@ -5,6 +5,8 @@ import { field, select } from "../shared/ui.js";
 
 const PARTS = ["legalName", "address", "taxId", "email", "termsUrl", "language"];
 
+export const LEGAL_LABELS = { legalName: t("Legal name"), taxId: t("Tax number"), termsUrl: t("Terms of sale"), language: t("Language of emails, tickets and receipts"), ...LANGUAGES };
+
 export const contactField = (value = "", required = false) =>
   field(t("Email for questions"), { type: "email", name: "email", value: value ?? "", required, optional: !required, hint: t("Buyers see it, and their replies to emails go there.") });
 

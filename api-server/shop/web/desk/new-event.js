@@ -117,7 +117,7 @@ function asked({ name, category, description, venueId, organisationId, date, ope
 }
 
 /** Sets the fees of an event. Returns false if the cluster can't spare free tickets yet, so that they pay too. */
-export function putFees(id, fees) {
-  const put = (all, isWhole) => api.put(`/events/${id}/fees`, { fees: all }).then(() => isWhole);
+export function putFees(id, fees, original) {
+  const put = (all, isWhole) => api.put(`/events/${id}/fees`, { fees: all, original }).then(() => isWhole);
   return orBeforeUpgrade(() => put(fees, true), () => put(fees.map((fee) => ({ ...fee, waivedIfFree: undefined })), false));
 }

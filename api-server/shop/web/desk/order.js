@@ -5,10 +5,10 @@ import { el, fill } from "../shared/dom.js";
 import { money, sum, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { ask, badge, dialog, doing, form, say } from "../shared/ui.js";
-import { buyerFields, setBuyer } from "./buyer.js";
+import { buyerFields, editBuyer } from "./buyer.js";
 import { chargebackList, isDisputed, standingChargebacks } from "./chargebacks.js";
 import { moveLinks, unfinishedMove } from "./move.js";
-import { bookingBadge, placesOf, reload, taxesOnTop } from "./parts.js";
+import { bookingBadge, owedBadge, placesOf, reload, taxesOnTop } from "./parts.js";
 import { openPdf, printTickets } from "./print.js";
 import { chooseDates, hasLinks, hasOtherDates, purchaseOf, purchaseWarning } from "./purchase.js";
 import { refundRemainingAmount, refundRemainingTickets } from "./refund-dates.js";
@@ -36,7 +36,7 @@ export default async function order({ order: id, me }) {
   return el(
     "div.stack.wide",
     ticket?.seasonId ? backToSeason(ticket) : el("a.small", { href: `#/events/${event.id}/orders` }, t("← Orders of {0}", event.name)),
-    el("div.stack.tight", el("h1", personName(buyer, booking.seasonId && t("Season ticket"))), el("p.line.soft", bookingBadge(booking.status, booking.movedTo), isDisputed(booking) && badge(t("Charged back"), "danger"), el("span.code", booking.bookingReference), when(booking.createdAt, event.timeZone))),
+    el("div.stack.tight", el("h1", personName(buyer, booking.seasonId && t("Season ticket"))), el("p.line.soft", bookingBadge(booking.status, booking.movedTo), owedBadge(owedOf(booking), booking.currency), isDisputed(booking) && badge(t("Charged back"), "danger"), el("span.code", booking.bookingReference), when(booking.createdAt, event.timeZone))),
     unfinishedMove(booking),
     purchaseWarning(purchase),
     await moveLinks(booking),
@@ -69,6 +69,13 @@ export default async function order({ order: id, me }) {
       el("div.stack", (isSold || hasOthers) && actions(opened, me, buyer), contact(opened, buyer, me)),
     ),
   );
+}
+
+/** Returns the sums of an order's unpaid refunds, as lists of orders have them. */
+function owedOf({ refunds = [], currency }) {
+  const owed = refunds.filter(({ status }) => status === "OWED");
+  const total = (some) => sum(some.map(({ amount }) => amount), currency);
+  return { refundOwed: total(owed), refundOwedAtDesk: total(owed.filter(({ paidBy }) => paidBy === "DESK")) };
 }
 
 /** Links to the other dates of an order. Only its lead lists them all. */
@@ -212,9 +219,8 @@ function contact({ booking, event, purchase }, buyer, me) {
         {
           action: t("Save"),
           cancel: () => close(false),
-          async send({ codes, ...values }) {
-            const isKept = await setBuyer(booking, { ...values, keepCodes: codes === "keep", recallTickets: codes === "recall" });
-            if (!isKept) throw new api.Problem(0, { detail: t("This server shows buyers as their accounts say. They can change that themselves.") });
+          async send({ codes, ...values }, _form, touched) {
+            await editBuyer(booking, values, touched, { keepCodes: codes === "keep", recallTickets: codes === "recall" });
             close(true);
           },
         },

@@ -155,8 +155,7 @@ function actions(event) {
     reload();
   });
   const isOver = ["CANCELLED", "ENDED"].includes(event.status);
-  // From cluster version 2 on, the clock ends only the online sale.
-  const canReopen = event.status === "ENDED" && !event.saleEndIsFinal && event.maxGraceSeconds > 0;
+  const canReopen = event.status === "ENDED" && !event.saleEndIsFinal;
   const reopen = el("a.button", { href: `#/events/${event.id}/details` }, t("Change the end of sale"));
   return el(
     "section.card.stack",

@@ -1,7 +1,7 @@
 // Components that several pages of the desk share.
 
 import { el, svg } from "../shared/dom.js";
-import { count, day, number, when } from "../shared/format.js";
+import { count, day, money, number, sum, when } from "../shared/format.js";
 import { locale, t } from "../shared/texts.js";
 import { badge, dialog, doing } from "../shared/ui.js";
 import { clashText, dateLink, datesOf } from "./all-dates.js";
@@ -28,6 +28,15 @@ const BOOKINGS = {
 };
 
 export const bookingBadge = (status, isMoved) => (status === "REFUNDED" && isMoved ? badge(t("Moved"), "") : badge(...(BOOKINGS[status] ?? [status, ""])));
+
+/** Names the refunds of an order that are not paid yet: those that staff must pay, and those that a provider will. */
+export function owedBadge({ refundOwed = 0, refundOwedAtDesk = 0 }, currency) {
+  const byProvider = sum([refundOwed, -refundOwedAtDesk], currency);
+  return [
+    refundOwedAtDesk > 0 && badge(t("Refund owed: {0}", money(refundOwedAtDesk, currency)), "warn"),
+    byProvider > 0 && badge(t("Owed by the payment provider: {0}", money(byProvider, currency)), "warn"),
+  ];
+}
 
 /** A bar of sold, held and blocked places, with the same in words. */
 export function fullness({ total, sold, held = 0, back = 0 }) {

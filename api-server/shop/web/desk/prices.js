@@ -9,6 +9,7 @@ import { money, number } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { field, form, say, select } from "../shared/ui.js";
 import { changesForAllDates } from "./all-dates.js";
+import { saveEdit } from "./edits.js";
 import { listCard } from "./list-card.js";
 import { putFees } from "./new-event.js";
 import { eventHead } from "./parts.js";
@@ -35,11 +36,11 @@ export default async function prices({ event: id, me }) {
   const table = priceTable(event, terms.ticketTypes, () => days?.draw());
   days = capacities(path, terms, table.types);
   const [tax, fee, back, friends, limit] = [taxes(path, terms), fees(event, terms), returns(path, terms.refundPolicy, event.currency), transfers(path, allowed), limits(path, terms.limits)];
-  // `name` is the part's name for other dates, and `value()` what `save` gets. Capacities name ticket types, and a fee
-  // can only go once no tax names it.
+  // `name` is the part's name for other dates, and `value()` its request's body. Capacities name ticket types, and a
+  // fee can only go once no tax names it.
   const parts = [
-    { name: "prices", title: t("Prices"), value: table.prices, save: (prices) => (event.status === "DRAFT" ? api.patch(path, { prices }) : api.put(`${path}/prices`, { prices })) },
-    { name: "ticketTypes", title: t("Ticket types"), value: table.ticketTypes, save: (ticketTypes) => api.put(`${path}/ticket-types`, { ticketTypes }) },
+    { name: "prices", title: t("Prices"), value: () => ({ prices: table.prices() }), ...(event.status === "DRAFT" ? { path, send: api.patch } : { path: `${path}/prices` }) },
+    { name: "ticketTypes", title: t("Ticket types"), value: () => ({ ticketTypes: table.ticketTypes() }), path: `${path}/ticket-types` },
     days,
     tax,
     fee,
@@ -53,10 +54,11 @@ export default async function prices({ event: id, me }) {
 
   async function send() {
     table.check();
+    if (done.size === 0) await run.readBefore();
     for (const part of parts) {
       const value = part.value();
       if (JSON.stringify(value) === saved.get(part)) continue;
-      await part.save(value).catch((problem) => {
+      await saveEdit(part.send ?? api.put, part.path, JSON.parse(saved.get(part)), value, event).catch((problem) => {
         throw explain(problem, part, value, [...done]);
       });
       saved.set(part, JSON.stringify(value));
@@ -82,7 +84,7 @@ export default async function prices({ event: id, me }) {
 function explain(problem, part, value, done) {
   // The API begins with its own name of the field.
   const hasName = problem.field && problem.message.toLowerCase().startsWith(`${problem.field.toLowerCase()} `);
-  const line = value[/\[(\d+)\]/.exec(problem.field)?.[1]]?.name;
+  const line = value[part.name]?.[/\[(\d+)\]/.exec(problem.field)?.[1]]?.name;
   const reason = hasName ? [line, problem.message.slice(problem.field.length + 1)].filter(Boolean).join(": ") : problem.message;
   const before = done.length > 0 ? t("Already saved: {0}.", done.map(({ title }) => title).join(", ")) : "";
   problem.message = `${t("Not saved: {0}.", part.title)} ${reason.replace(/^./, (letter) => letter.toUpperCase())} ${before}`.trim();
@@ -110,9 +112,10 @@ function fees({ id, currency }, terms) {
         ["waivedIfFree", t("Free tickets don't pay it"), { tick: true }],
       ],
     }),
-    value: () => items.map(({ name, kind, value, categories, waivedIfFree }) => ({ name, [kind]: Number(value), categories, waivedIfFree })),
-    async save(all) {
-      part.warning = !(await putFees(id, all)) && t("Saved, but free tickets pay the fees too until the server's upgrade is finalised.");
+    value: () => ({ fees: items.map(({ name, kind, value, categories, waivedIfFree }) => ({ name, [kind]: Number(value), categories, waivedIfFree })) }),
+    path: `/events/${id}/fees`,
+    async send(_path, { fees, original }) {
+      part.warning = !(await putFees(id, fees, original)) && t("Saved, but free tickets pay the fees too until the server's upgrade is finalised.");
     },
   };
   return part;
@@ -143,8 +146,8 @@ function capacities(path, terms, types) {
         ...known().filter(({ name }) => name).map(({ id, name }) => [key(id), name, { tick: true }]),
       ],
     }),
-    value: () => items.map((it) => ({ name: it.name, places: Number(it.places), ticketTypes: namesIn(it), ...(it.date && { date: it.date }) })),
-    save: (all) => api.put(`${path}/capacities`, { capacities: all }),
+    value: () => ({ capacities: items.map((it) => ({ name: it.name, places: Number(it.places), ticketTypes: namesIn(it), ...(it.date && { date: it.date }) })) }),
+    path: `${path}/capacities`,
   };
 }
 
@@ -167,8 +170,8 @@ function taxes(path, terms) {
         ["additional", t("Additional: charged besides another tax"), { tick: true }],
       ],
     }),
-    value: () => items.map(({ name, percent, included, categories, fees, additional }) => ({ name, percent: Number(percent), included, categories, fees, additional })),
-    save: (all) => api.put(`${path}/taxes`, { taxes: all }),
+    value: () => ({ taxes: items.map(({ name, percent, included, categories, fees, additional }) => ({ name, percent: Number(percent), included, categories, fees, additional })) }),
+    path: `${path}/taxes`,
   };
 }
 
@@ -186,8 +189,9 @@ function returns(path, policy, currency) {
     name: "refundPolicy",
     title: t("Returns"),
     element: el("div.stack.tight", el("label.check", allowed, t("Buyers can return tickets themselves")), more, el("p.small.soft", t("You can always refund an order yourself."))),
-    value: () => allowed.checked && { hoursBefore: Number(inputOf(hours).value), ...(Number(inputOf(fee).value) > 0 && { [unit.value]: Number(inputOf(fee).value) }) },
-    save: (policy) => (policy ? api.put(`${path}/refund-policy`, policy) : api.remove(`${path}/refund-policy`)),
+    value: () => (allowed.checked ? { hoursBefore: Number(inputOf(hours).value), [unit.value]: Number(inputOf(fee).value) } : {}),
+    path: `${path}/refund-policy`,
+    send: (to, body) => ("hoursBefore" in body ? api.put(to, body) : api.remove(to)),
   };
 }
 
@@ -198,7 +202,7 @@ function transfers(path, isAllowed) {
     title: t("Sending to friends"),
     element: el("label.check", allowed, t("Buyers can send tickets to friends")),
     value: () => ({ allowed: allowed.checked }),
-    save: (value) => api.put(`${path}/transfers`, value),
+    path: `${path}/transfers`,
   };
 }
 
@@ -216,7 +220,7 @@ function limits(path, now) {
     name: "limits",
     title: t("Limits"),
     element,
-    value: () => ({ maxLapsedHolds: now.maxLapsedHolds ?? undefined, ...Object.fromEntries([...element.querySelectorAll("input")].map(entry)) }),
-    save: (value) => api.put(`${path}/limits`, value),
+    value: () => Object.fromEntries([...element.querySelectorAll("input")].map(entry)),
+    path: `${path}/limits`,
   };
 }

@@ -8,8 +8,8 @@ import { dialog, field, form, say, select } from "../shared/ui.js";
 import { deductionNotice, isDisputed } from "./chargebacks.js";
 import { reload } from "./parts.js";
 import { changeRemaining, dateName, isUnused, remainingDates, seatLabel, tellStopped } from "./purchase.js";
-import { newRefunds, reasonField, refundedText, tellRefunded, tenderField } from "./refund.js";
-import { personName } from "./who.js";
+import { quoteRefund, refundParts } from "./quote.js";
+import { newRefunds, reasonField, refundSummary, refundedText, tellRefunded, tenderField } from "./refund.js";
 
 /**
  * @typedef {import("./purchase.js").Booking} Booking
@@ -33,9 +33,22 @@ export async function refundRemainingTickets(booking, buyer) {
   const choices = [["", t("All unused tickets")], ...[...seats.keys()].map((label) => [label, label])];
 
   const preview = el("div.stack.tight", { role: "status" });
-  const show = () => fill(preview, ticketsPreview(dates, choice.value, booking, buyer));
+  const tender = dates.some((date) => date.booking.remainingAmount) && tenderField(booking);
   /** @type {HTMLSelectElement} */
-  const choice = select({ name: "seat", onchange: show }, choices, "");
+  const choice = select({ name: "seat" }, choices, "");
+
+  /** Counts the choices, so that the sums of an earlier one are never shown. */
+  let shown = 0;
+  async function show() {
+    const own = (shown += 1);
+    fill(preview, el("p.waits", t("Loading")));
+    const way = (tender && tender.querySelector("select")?.value) || "";
+    const content = await ticketsPreview(dates, choice.value, way, booking, buyer).catch((problem) =>
+      el("p.notice.warn", problem.message),
+    );
+    if (own === shown) fill(preview, content);
+  }
+  for (const input of [choice, tender]) if (input) input.addEventListener("change", show);
   show();
 
   /** @type {RequestOf} */
@@ -43,7 +56,7 @@ export async function refundRemainingTickets(booking, buyer) {
   await refund(t("Refund the remaining dates"), dates, requestOf, [
     field(t("Which tickets?"), { as: choice }),
     reasonField(t("e.g. Can't attend")),
-    dates.some((date) => date.booking.remainingAmount) && tenderField(booking),
+    tender,
     el(
       "label.check",
       el("input", { type: "checkbox", name: "block" }),
@@ -94,67 +107,57 @@ export async function refundRemainingAmount(booking) {
 const hasChargeback = (dates) => dates.some((date) => isDisputed(date.booking));
 
 /**
- * Returns what one date gives back. Only the server knows the exact refund for a part of a booking.
+ * Returns the numbers of the places that one date gives back.
  * @param {RemainingDate} date
  * @param {string} label Of the chosen seat, or empty for all places.
  */
-function partOf(date, label) {
-  const { seats, areas = [], totalAmount, currency } = date.booking;
-  const all = [...seats, ...areas.flatMap(({ places, price }) => places.map((place) => ({ place, price })))];
-  const chosen = label ? seats.filter((seat) => seatLabel(seat) === label) : all;
-  const prices = chosen.filter(({ place }) => isUnused(date.booking, place)).map(({ price }) => price);
-
-  const isWhole = prices.length === all.length;
-  const amount = isWhole ? totalAmount : Math.min(sum(prices, currency), totalAmount);
-  return { date, tickets: prices.length, amount, isExact: isWhole };
+function placesToRefund({ booking }, label) {
+  const { seats, areas = [] } = booking;
+  const chosen = label ? seats.filter((seat) => seatLabel(seat) === label) : seats;
+  const standing = label ? [] : areas.flatMap(({ places }) => places);
+  return [...chosen.map(({ place }) => place), ...standing].filter((place) => isUnused(booking, place));
 }
 
 /**
  * @param {RemainingDate[]} dates
  * @param {string} label
+ * @param {string} tender
  * @param {Booking} booking
  * @param {object | null} buyer
  */
-function ticketsPreview(dates, label, { currency, seasonId }, buyer) {
-  const parts = dates.map((date) => partOf(date, label)).filter((part) => part.tickets > 0);
-  const rows = parts.map(({ date, tickets, amount }) =>
-    el(
-      "tr",
-      el("td", dateName(date), el("div.small.soft", count(tickets, "ticket"))),
-      el("td.number", money(amount, currency)),
-    ),
-  );
-
-  const tickets = parts.reduce((all, part) => all + part.tickets, 0);
+async function ticketsPreview(dates, label, tender, { currency, seasonId }, buyer) {
+  const affected = dates
+    .map((date) => ({ date, places: placesToRefund(date, label) }))
+    .filter(({ places }) => places.length > 0);
+  const tickets = count(affected.flatMap(({ places }) => places).length, "ticket");
   const cardsEnd =
     seasonId &&
     el("p", t("The season cards of these seats stop working on these dates, and the seats leave next year's list."));
   if (hasChargeback(dates)) {
-    return [deductionNotice(), el("p.strong", t("{0}: the tickets stop working.", count(tickets, "ticket"))), cardsEnd];
+    return [deductionNotice(), el("p.strong", t("{0}: the tickets stop working.", tickets)), cardsEnd];
   }
 
-  const total = sum(
-    parts.map((part) => part.amount),
-    currency,
-  );
-  return [
-    el("details", el("summary", count(parts.length, "date")), el("table.bill", el("tbody", rows))),
+  const quoted = await Promise.all(affected.map(({ date, places }) => quoteRefund(date.bookingId, places)));
+  const parts = quoted.map(({ quote }) => refundParts(quote, tender, currency));
+  const rows = affected.map(({ date, places }, at) =>
     el(
-      "p.strong",
-      t(
-        "{0}: {1} back to {2}{3}. The tickets stop working.",
-        count(tickets, "ticket"),
-        money(total, currency),
-        personName(buyer, t("the buyer")),
-        "",
-      ),
+      "tr",
+      el("td", dateName(date), el("div.small.soft", count(places.length, "ticket"))),
+      el("td.number", money(sum(Object.values(parts[at]), currency), currency)),
     ),
+  );
+
+  /** @param {"byProvider" | "now" | "later"} payer */
+  const total = (payer) =>
+    sum(
+      parts.map((part) => part[payer]),
+      currency,
+    );
+  const totals = { byProvider: total("byProvider"), now: total("now"), later: total("later") };
+  return [
+    el("details", el("summary", count(affected.length, "date")), el("table.bill", el("tbody", rows))),
+    refundSummary(tickets, totals, buyer, currency),
     cardsEnd,
-    parts.some((part) => !part.isExact) &&
-      el(
-        "p.small.soft",
-        t("Fees, taxes, discounts and chargebacks can change the amount. You see the exact one afterwards."),
-      ),
   ];
 }
 

@@ -7,7 +7,8 @@ import { t } from "../shared/texts.js";
 import { badge, dialog, doing, field, form, say, select } from "../shared/ui.js";
 import { deductionNotice, isDisputed } from "./chargebacks.js";
 import { placesOf, reload } from "./parts.js";
-import { onlyThisDate } from "./purchase.js";
+import { hasLinks, onlyThisDate } from "./purchase.js";
+import { payersText, quoteRefund, refundParts } from "./quote.js";
 import { isUsed } from "./ticket-states.js";
 import { orBeforeUpgrade } from "./upgrade.js";
 import { personName } from "./who.js";
@@ -17,9 +18,10 @@ const TENDERS = [["cash", t("In cash")], ["card", t("By card terminal")], ["invo
 /** Returns the tender of the sale, or "" if it was not paid at the desk. */
 const saleTender = ({ paymentId, receipts = [] }) => (!paymentId && receipts.find(({ tender }) => TENDERS.some(([it]) => it === tender))?.tender) || "";
 
-export function tenderField(booking) {
+/** `isOwedByDesk` is true for a refund that no payment provider will pay. */
+export function tenderField(booking, { isOwedByDesk = false } = {}) {
   const sold = saleTender(booking);
-  const first = ["", sold || booking.oldOrderNumber ? t("Later") : t("The way it was paid")];
+  const first = ["", sold || booking.oldOrderNumber || isOwedByDesk ? t("Later") : t("The way it was paid")];
   return field(t("How is it refunded?"), { as: select({ name: "tender" }, [first, ...TENDERS], sold === "invoice" ? "" : sold), hint: t("What you refund yourself counts in your shift.") });
 }
 
@@ -29,6 +31,10 @@ const postWithTender = (booking, path, body, tender) => {
   if (!tender) return post();
   return tender === saleTender(booking) ? orBeforeUpgrade(() => post({ tender }), post) : post({ tender });
 };
+
+/** Records that the desk has paid a refund. */
+export const settleRefund = (booking, refund, tender, reference) =>
+  postWithTender(booking, `refunds/${refund.number}/settle`, { reference: reference || `desk ${booking.bookingReference}` }, tender);
 
 export const newRefunds = (before, after) => (after.refunds ?? []).slice(before.refunds?.length ?? 0);
 
@@ -45,26 +51,35 @@ export function refundedText(refunds, currency) {
 export const tellRefunded = (text) =>
   dialog(t("Refund recorded"), (close) => [el("p.strong", text), el("div.line.end", el("button.main", { type: "button", onclick: () => close() }, t("All right")))]);
 
-/** `announced` is the sum that the form worked out, which fees, rounding or a later chargeback can change. */
+/** `announced` is the sum that the form has shown, if any. The clerk must not miss that another was recorded. */
 async function finish(booking, done, announced) {
   if (!done) return;
 
   const refunds = newRefunds(booking, done);
   const text = refundedText(refunds, done.currency);
-  const differs = announced !== undefined && announced !== totalOf(refunds, done.currency);
-  if (differs || isDisputed(booking)) await tellRefunded(text);
+  if (announced !== totalOf(refunds, done.currency)) await tellRefunded(text);
   else say(text);
   reload();
 }
 
 export const reasonField = (placeholder) => field(t("Reason"), { name: "reason", required: true, maxlength: 255, placeholder, hint: t("The buyer reads it, too.") });
 
+/** Says how much goes back for some tickets, and who pays it. `parts` are those of `refundParts`. */
+export const refundSummary = (tickets, parts, buyer, currency) => [
+  el("p.strong", t("{0}: {1} back to {2}. The tickets stop working.", tickets, money(sum(Object.values(parts), currency), currency), personName(buyer, t("the buyer")))),
+  el("p", payersText(parts, currency)),
+];
+
 /** Asks which tickets go back, with the sum, before anything happens. */
 export async function refundTickets(booking, event, buyer) {
   const lines = placesOf(booking);
-  const paidBack = el("p.strong", { role: "status" });
+  const paidBack = el("div.stack.tight", { role: "status" });
   const usedNotice = el("p.notice.warn", t("Somebody has come in with one of these tickets. It is refunded all the same."));
   const used = new Set((booking.tickets ?? []).filter(isUsed).map(({ place }) => place));
+  // The chargebacks of other dates lower a refund only once it is recorded.
+  const isSumOpen = isDisputed(booking) && hasLinks(booking);
+  /** The booking with the quote for the chosen tickets, once the server has answered. */
+  let quoted;
   let announced;
   const done = await dialog(t("Refund tickets"), (close) => {
     const fields = form(
@@ -75,8 +90,15 @@ export async function refundTickets(booking, event, buyer) {
         async send({ reason, block, tender }) {
           const places = chosen();
           if (places.length === 0) throw new api.Problem(0, { detail: t("Choose at least one ticket.") });
-          const isAll = places.length === lines.flatMap((line) => line.places).length;
-          const body = { reason, block: block === "on", ...(!isAll && { places }), ...(!usedNotice.hidden && { includeUsed: true }) };
+          // A repeat can't be quoted, since its places have gone.
+          const now = quoted && (await quoteRefund(booking.bookingId, named()).catch(() => quoted));
+          if (JSON.stringify(now?.quote) !== JSON.stringify(quoted?.quote)) {
+            quoted = now;
+            tell();
+            throw new api.Problem(0, { detail: t("The sum has changed. Check it, and confirm again.") });
+          }
+
+          const body = { reason, block: block === "on", places: named(), ...(!usedNotice.hidden && { includeUsed: true }) };
           try {
             close(await postWithTender(booking, "refund", body, tender));
           } catch (problem) {
@@ -97,32 +119,46 @@ export async function refundTickets(booking, event, buyer) {
       booking.paidAmount !== undefined && tenderField(booking),
       el("label.check", el("input", { type: "checkbox", name: "block" }), t("Hold the seats back instead of selling them again")),
       usedNotice,
-      isDisputed(booking) && deductionNotice(),
+      isSumOpen ? deductionNotice() : isDisputed(booking) && el("p.notice.warn", t("What the buyer's bank has taken back is deducted.")),
       paidBack,
       booking.seasonId && el("p", t("The season cards of these seats stop working on this date.")),
     );
     const chosen = () => [...fields.querySelectorAll("[name=line]:checked")].flatMap((input) => input.value.split(" ").map(Number));
-    const tell = () => {
+    const named = () => (chosen().length === lines.flatMap((line) => line.places).length ? undefined : chosen());
+    const tell = (problem) => {
       const places = chosen();
-      const picked = lines.filter((line) => places.includes(line.places[0]));
-      const isAll = picked.length === lines.length;
-      announced = isAll ? booking.totalAmount : Math.min(sum(picked.map(({ price }) => price), booking.currency), booking.totalAmount);
-      const rest = isAll ? "" : booking.discount || booking.fees ? t(", with their fees and less their discount") : "";
-      const tickets = count(picked.reduce((all, { many }) => all + many, 0), "ticket");
+      const tickets = count(places.length, "ticket");
+      const parts = quoted && refundParts(quoted.quote, fields.elements.tender?.value, booking.currency);
+      announced = parts && sum(Object.values(parts), booking.currency);
       usedNotice.hidden = !places.some((place) => used.has(place));
-      const effect = isDisputed(booking) ? t("{0}: the tickets stop working.", tickets) : t("{0}: {1} back to {2}{3}. The tickets stop working.", tickets, money(announced, booking.currency), personName(buyer, t("the buyer")), rest);
-      fill(paidBack, picked.length === 0 ? "" : effect);
+
+      if (places.length === 0) fill(paidBack);
+      else if (isSumOpen) fill(paidBack, el("p.strong", t("{0}: the tickets stop working.", tickets)));
+      else if (parts) fill(paidBack, refundSummary(tickets, parts, buyer, booking.currency));
+      else fill(paidBack, problem ? el("p.notice.warn", problem.message, " ", t("Pay only the sum shown after you confirm.")) : el("p.waits", t("Loading")));
     };
-    fields.addEventListener("change", tell);
-    tell();
+    const ask = async () => {
+      const places = chosen().join();
+      quoted = undefined;
+      tell();
+      if (places === "" || isSumOpen) return;
+
+      const [answer, problem] = await quoteRefund(booking.bookingId, named()).then((found) => [found], (problem) => [undefined, problem]);
+      if (places !== chosen().join()) return;
+      quoted = answer;
+      tell(problem);
+    };
+    fields.addEventListener("change", ({ target }) => (target.name === "line" ? ask() : target.name === "tender" && tell()));
+    ask();
     return [onlyThisDate(booking, event), fields];
   });
-  await finish(booking, done, announced);
+  await finish(quoted ?? booking, done, announced);
 }
 
 export async function refundAmount(booking, event) {
   const { currency, remainingAmount } = booking;
   const step = 10 ** -decimals(currency);
+  let typed;
   const done = await dialog(t("Refund an amount"), (close) => [
     onlyThisDate(booking, event),
     el("p.soft", t("The tickets stay as they are. Later refunds are lower by this amount.")),
@@ -131,14 +167,17 @@ export async function refundAmount(booking, event) {
         action: t("Refund"),
         kind: "danger",
         cancel: () => close(null),
-        send: async ({ amount, reason, tender }) => close(await postWithTender(booking, "refund", { amount: Number(amount), reason }, tender)),
+        send({ amount, reason, tender }) {
+          typed = Number(amount);
+          return postWithTender(booking, "refund", { amount: typed, reason }, tender).then(close);
+        },
       },
       field(t("Amount in {0}", currency), { type: "number", name: "amount", inputmode: "decimal", min: step, max: remainingAmount, step, required: true, hint: t("Up to {0}.", money(remainingAmount, currency)) }),
       reasonField(t("e.g. Restricted view")),
       tenderField(booking),
     ),
   ]);
-  await finish(booking, done);
+  await finish(booking, done, typed);
 }
 
 /** Records that a refund was paid which is owed at the desk, or which the payment provider has refused for good. */
@@ -149,7 +188,7 @@ async function settle(booking, refund) {
       {
         action: t("Record the refund"),
         cancel: () => close(null),
-        send: async ({ tender, reference }) => close(await postWithTender(booking, `refunds/${refund.number}/settle`, { reference: reference || `desk ${booking.bookingReference}` }, tender)),
+        send: async ({ tender, reference }) => close(await settleRefund(booking, refund, tender, reference)),
       },
       field(t("How is it refunded?"), { as: select({ name: "tender" }, TENDERS, saleTender(booking)), hint: t("What you refund yourself counts in your shift.") }),
       field(t("Receipt number"), { name: "reference", optional: true, maxlength: 255 }),

@@ -5,6 +5,7 @@ import { el } from "../shared/dom.js";
 import { local, moment, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { ask, dialog, doing, field, form, say } from "../shared/ui.js";
+import { saveFields } from "./edits.js";
 import { changeRenewal, changeSeats, chooseSubstitute, giveSubstitute, withSubstitute } from "./renewal-seats.js";
 import { priceField, pricesOf } from "./seasons.js";
 import { placeLines } from "./subscription-parts.js";
@@ -49,7 +50,8 @@ const extend = ({ bookingId, renewUntil }, season) =>
     t("Save"),
     async (values) => {
       const until = moment(values.renewUntil, season.timeZone || undefined);
-      await api.patch(`/bookings/${bookingId}/renewal`, { renewUntil: until });
+      const context = { timeZone: season.timeZone, labels: { renewUntil: t("New deadline") } };
+      await saveFields(api.patch, `/bookings/${bookingId}/renewal`, { renewUntil }, { renewUntil: until }, context);
       say(t("Reserved until {0}.", when(until, season.timeZone || undefined)));
     },
     deadlineField(renewUntil, season),
@@ -57,13 +59,14 @@ const extend = ({ bookingId, renewUntil }, season) =>
   );
 
 /** @type {Action} */
-async function correctPrice({ bookingId }, { currency }) {
+async function correctPrice({ bookingId }, season) {
+  const { currency } = season;
   /** @type {{ prices: Season["prices"] }} */
   const { prices } = await api.get(`/bookings/${bookingId}/renewal`);
   return formDialog(
     t("Correct the price"),
     t("Save"),
-    (values) => changeRenewal(bookingId, { prices: pricesOf(values) }),
+    (values) => changeRenewal(bookingId, { prices }, { prices: pricesOf(values) }, season),
     el("p", t("Enter this subscriber's price of one seat for all dates. A concession applies only if it is lower.")),
     el(
       "div.columns",

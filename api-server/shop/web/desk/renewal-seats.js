@@ -7,6 +7,7 @@ import { hall as readHall, seatName } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { dialog, doing, field, form, say, select } from "../shared/ui.js";
 import { chooser } from "./chooser.js";
+import { saveFields } from "./edits.js";
 import { seasonHall } from "./season-places.js";
 
 /**
@@ -34,10 +35,13 @@ const refusal = (detail) => new api.Problem(422, { detail });
 /**
  * Changes a renewal, and says what it costs afterwards.
  * @param {string} bookingId
+ * @param {object} seen The renewal's fields from which the change was made.
  * @param {object} change
+ * @param {Season} season
  */
-export async function changeRenewal(bookingId, change) {
-  const { totalAmount, currency } = await api.patch(`/bookings/${bookingId}/renewal`, change);
+export async function changeRenewal(bookingId, seen, change, { currency }) {
+  const path = `/bookings/${bookingId}/renewal`;
+  const { totalAmount } = await saveFields(api.patch, path, seen, change, { currency });
   say(t("Saved. The renewal costs {0}.", money(totalAmount, currency)));
 }
 
@@ -100,7 +104,10 @@ export async function changeSeats({ bookingId }, season) {
     async function send() {
       const wanted = chosenPlaces();
       if (wanted.length === 0) throw refusal(t("Keep at least one seat, or withdraw the renewal."));
-      await changeRenewal(bookingId, { places: wanted });
+      // The form names the full price, where the renewal has no ticket type.
+      const isEdited =
+        JSON.stringify(wanted) !== JSON.stringify(places.map((it) => ({ ...labelOf(it), ...typed(it.ticketType) })));
+      if (isEdited) await changeRenewal(bookingId, { places }, { places: wanted }, season);
       close(true);
     }
 
@@ -244,11 +251,15 @@ export async function giveSubstitute({ bookingId, places }, season) {
   // A request replaces all substitutes, and a colleague may have given one meanwhile.
   /** @returns {Promise<Substitute[]>} */
   const current = async () => (await api.get(`/bookings/${bookingId}/renewal`)).substitutes;
+  /** @param {(substitutes: Substitute[]) => Substitute[]} edit */
+  const change = async (edit) => {
+    const substitutes = await current();
+    await changeRenewal(bookingId, { substitutes }, { substitutes: edit(substitutes) }, season);
+  };
   /** @param {Substitute} removed */
-  const remove = async (removed) =>
-    changeRenewal(bookingId, { substitutes: withoutSubstitute(await current(), removed) });
+  const remove = (removed) => change((all) => withoutSubstitute(all, removed));
 
-  return chooseSubstitute(season, { places, given: await current(), remove }, async (added) =>
-    changeRenewal(bookingId, { substitutes: withSubstitute(await current(), added) }),
+  return chooseSubstitute(season, { places, given: await current(), remove }, (added) =>
+    change((all) => withSubstitute(all, added)),
   );
 }

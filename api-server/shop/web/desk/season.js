@@ -6,6 +6,7 @@ import { local, moment, money, number, sum, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { ask, badge, doing, field, figures, form, say } from "../shared/ui.js";
 import { concessionFields } from "./concessions.js";
+import { saveEdit } from "./edits.js";
 import { hallMap } from "./hall-map.js";
 import { fullness, key, reload } from "./parts.js";
 import { openRenewals, takingsOf } from "./season-figures.js";
@@ -21,7 +22,9 @@ async function settings(season) {
   const times = { saleStartDate: season.saleStartDate && local(season.saleStartDate, zone), keepUntil: season.keepUntil && local(season.keepUntil, zone) };
   /** @param {object} change */
   const save = async (change) => {
-    await api.patch(`/seasons/${season.id}`, change);
+    const { prices, concessions, saleStartDate, keepUntil, paused } = season;
+    const labels = { saleStartDate: t("Online sale opens"), keepUntil: t("Keep seats for subscribers until") };
+    await saveEdit(api.patch, `/seasons/${season.id}`, { prices, concessions, saleStartDate, keepUntil, paused }, change, { currency: season.currency, timeZone: zone, labels });
     say(t("Saved."));
     reload();
   };

@@ -13,6 +13,7 @@ import { openOrderOfSeat } from "./orders.js";
 import { HELD, holdChoice, otherHolds } from "./other-holds.js";
 import { chooseDate, eventHead, placesOf, taxesOnTop, ticketWords } from "./parts.js";
 import { printTickets } from "./print.js";
+import { orBeforeUpgrade } from "./upgrade.js";
 
 const FEES = "rowlock.desk-fees";
 
@@ -21,12 +22,10 @@ export default async function sell({ event: id, me, signal }) {
   const hall = read(await api.get(`/events/${event.id}/seat-map`, { map: seats.seatMapHash }), seats);
   const side = el("section.card.stack.stays", { "aria-live": "polite" });
   const ready = el("div.ready", { hidden: true });
-  // An older server has no ticket types.
-  const { ticketTypes: types = [], fees = [], cashStep } = await api.get(`/events/${id}/prices`).catch(() => ({}));
+  const { ticketTypes: types = [], fees = [], cashStep } = await api.get(`/events/${id}/prices`);
   const places = chooser({ event, hall, signal, types, changed: () => showChoice(), pickSold: (seat) => openOrderOfSeat(event, seat) });
   const charges = el("input", { type: "checkbox", checked: localStorage.getItem(FEES) === "true", onchange: ({ target }) => localStorage.setItem(FEES, target.checked) });
-  // Like grace periods, a sale without fees needs cluster version 2.
-  const feeChoice = fees.length > 0 && event.maxGraceSeconds > 0 && el("label.check", charges, fees.length === 1 ? t("Charge the booking fee") : t("Charge the fees"));
+  const feeChoice = fees.length > 0 && el("label.check", charges, fees.length === 1 ? t("Charge the booking fee") : t("Charge the fees"));
   let others = await otherHolds(event);
   let booking = null;
   let clock = null;
@@ -36,7 +35,8 @@ export default async function sell({ event: id, me, signal }) {
     // From here on, seats that are taken may be this seller's own.
     places.turn(false);
     try {
-      booking = await api.post(`/events/${id}/bookings`, { ...cart, ...(feeChoice && !charges.checked && { withoutFees: true }) });
+      const send = (more) => api.post(`/events/${id}/bookings`, { ...cart, ...more });
+      booking = await (feeChoice && !charges.checked ? orBeforeUpgrade(() => send({ withoutFees: true }), send) : send());
     } catch (problem) {
       places.turn(true);
       places.lose(problem.body?.seatIds ?? []);
@@ -176,8 +176,7 @@ export function payment(event, holds, total, cashStep, done) {
   /** Sets the buyer before the sale, so that the tickets are sent to the buyer's address at once. */
   const name = async (values) => {
     const buyer = Object.fromEntries(["name", "email", "phone", "address"].flatMap((part) => (values[part] ? [[part, values[part]]] : [])));
-    const isKept = Object.keys(buyer).length === 0 || (await Promise.all(holds.map((hold) => setBuyer(hold, buyer)))).every(Boolean);
-    if (!isKept) say(t("This server can't keep who buys at the desk. The sale goes on without the name."));
+    if (Object.keys(buyer).length > 0) await Promise.all(holds.map((hold) => setBuyer(hold, buyer)));
   };
   if (total === 0) {
     const send = async (values) => {

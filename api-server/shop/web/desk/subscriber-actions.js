@@ -4,6 +4,7 @@ import * as api from "../shared/api.js";
 import { el } from "../shared/dom.js";
 import { t } from "../shared/texts.js";
 import { ask, dialog, doing, field, form, say } from "../shared/ui.js";
+import { saveEdit } from "./edits.js";
 import { remind } from "./reminders.js";
 
 /**
@@ -41,7 +42,14 @@ export function subscriberActions(subscription, changed) {
  * @param {Subscription} subscription
  * @param {Place[]} places
  */
-const save = ({ bookingId }, places) => api.put(`/bookings/${bookingId}/subscription`, { places });
+const save = ({ bookingId, places: seen }, places) =>
+  saveEdit(
+    api.put,
+    `/bookings/${bookingId}/subscription`,
+    { places: seen },
+    { places },
+    { labels: { places: t("Seats for next season") } },
+  );
 
 /** @param {Subscription} subscription */
 async function end(subscription) {

@@ -5,7 +5,8 @@ import { el } from "../shared/dom.js";
 import { locale, t } from "../shared/texts.js";
 import { ask, doing, field, form, say, select } from "../shared/ui.js";
 import { keysCard } from "./door.js";
-import { changedParts, contactField, legalFields } from "./legal.js";
+import { editedValues, saveFields } from "./edits.js";
+import { LEGAL_LABELS, contactField, legalFields } from "./legal.js";
 import { reload } from "./parts.js";
 import { forget, personName } from "./who.js";
 
@@ -42,13 +43,14 @@ async function one(organisation, me) {
   if (organisation.role !== "owner") {
     return el("section.card.stack", el("h2", organisation.name), el("p.soft", t("You are here as {0}. Owners look after the team.", roleWord(organisation.role))), el("p", shop));
   }
-  const [{ members }, { invitations }, keys, { keepCodes }] = await Promise.all([api.get(`${path}/members`), api.get(`${path}/invitations`), keysCard(organisation.id), api.get(path)]);
+  const [{ members }, { invitations }, keys, details] = await Promise.all([api.get(`${path}/members`), api.get(`${path}/invitations`), keysCard(organisation.id), api.get(path)]);
   const member = (person) => {
     const isMe = person.userId === me.id;
     const role = select({ "aria-label": t("Role of {0}", personName(person)) }, ROLES, person.role);
     role.addEventListener("change", async () => {
       try {
-        await api.put(`${path}/members/${person.userId}`, { role: role.value });
+        const labels = { role: t("Role"), ...Object.fromEntries(ROLES.map(([it]) => [it, roleWord(it)])) };
+        await saveFields(api.put, `${path}/members/${person.userId}`, person, { role: role.value }, { labels });
         forget();
         say(t("{0} is now {1}.", personName(person), roleWord(role.value)));
       } catch (problem) {
@@ -81,21 +83,23 @@ async function one(organisation, me) {
     },
     el("div.columns", field(t("Email"), { type: "email", name: "email", required: true, autocomplete: "off" }), field(t("Role"), { as: select({ name: "role" }, ROLES, "seller") })),
   );
-  const keeps = el("input", { type: "checkbox", checked: keepCodes });
+  const keeps = el("input", { type: "checkbox", checked: details.keepCodes });
   const rename = form(
     {
       action: t("Save"),
       main: false,
-      async send({ name, ...others }) {
-        await api.patch(path, { name, keepCodes: keeps.checked === keepCodes ? undefined : keeps.checked, ...changedParts(others, organisation) });
+      async send(values, _form, touched) {
+        const trimmed = Object.fromEntries(Object.entries(values).map(([name, value]) => [name, value.trim()]));
+        const changes = { ...editedValues(trimmed, touched, details), ...(keeps.checked !== details.keepCodes && { keepCodes: keeps.checked }) };
+        await saveFields(api.patch, path, details, changes, { labels: LEGAL_LABELS });
         forget();
         say(t("Saved."));
         reload();
       },
     },
-    field(t("Name"), { name: "name", value: organisation.name, required: true, maxlength: 255 }),
-    contactField(organisation.email),
-    legalFields(organisation),
+    field(t("Name"), { name: "name", value: details.name, required: true, maxlength: 255 }),
+    contactField(details.email),
+    legalFields(details),
     el("label.check", keeps, t("Tickets sold at the desk keep their codes when the email address is corrected")),
   );
   const head = el("thead", el("tr", el("th", t("Name")), el("th", t("Role")), el("th", el("span.unseen", t("Do")))));

@@ -5,6 +5,7 @@ import { el, fill } from "../shared/dom.js";
 import { local, moment, number, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { ask, badge, doing, field, figures, form, say } from "../shared/ui.js";
+import { saveFields } from "./edits.js";
 import { eventHead, reload } from "./parts.js";
 
 const LOOK_MS = 5_000;
@@ -72,18 +73,14 @@ function running(event, queue, signal) {
   signal.addEventListener("abort", () => clearInterval(look));
 
   const { admission } = queue;
-  // The route replaces all settings, including those that this page does not show or that have changed since it loaded.
-  const changeAdmission = async (change) => {
-    const current = await api.get(path);
-    await api.put(`${path}/admission`, { ...current.admission, ...change });
-  };
+  const changeAdmission = (changes) => saveFields(api.put, `${path}/admission`, admission, changes, { labels: { ratePerMinute: t("People a minute") } });
   const speed = form(
     {
       action: t("Change"),
       main: false,
       async send({ rate }) {
-        await changeAdmission({ ratePerMinute: Number(rate) });
-        say(t("{0} people a minute are let in.", number(Number(rate))));
+        const saved = await changeAdmission({ ratePerMinute: Number(rate) });
+        say(t("{0} people a minute are let in.", number(saved.admission.ratePerMinute ?? Number(rate))));
       },
     },
     field(t("People a minute"), { type: "number", name: "rate", min: 1, max: 1_000_000, value: admission.ratePerMinute ?? 1000, required: true, inputmode: "numeric" }),

@@ -75,8 +75,9 @@ function wrong(input) {
 }
 
 /**
- * A form. `send(values, form)` gets the values by field name, and may throw a problem: it is shown beside the field
- * that it names, or above the button. With a `draft`, typed values are kept until they are sent, even if the page is
+ * A form. `send(values, form, touched)` gets the values by field name, and the names of the fields that the user has
+ * typed in. It may throw a problem, which is shown beside the field that it names, or above the button.
+ * With a `draft`, typed values are kept until they are sent, even if the page is
  * closed. With `guard`, the user is asked before leaving changes behind, which count as saved once `send` returns
  * anything but false. With `sticky`, the button stays in view on a long page.
  */
@@ -103,7 +104,9 @@ export function form({ send, action, draft, main = true, kind = "", cancel, guar
     // A click may add or remove fields.
     ["input", "change", "click"].forEach((type) => it.addEventListener(type, showUnsaved));
   }
+  const touched = new Set();
   it.addEventListener("input", ({ target }) => {
+    touched.add(target.name);
     if (target.getAttribute("aria-invalid") && !wrong(target)) complain(target, "");
     if (draft) keepDraft(draft, inputs());
   });
@@ -118,7 +121,7 @@ export function form({ send, action, draft, main = true, kind = "", cancel, guar
     button.setAttribute("aria-busy", "true");
     try {
       const sent = snapshot();
-      if ((await send(Object.fromEntries(new FormData(it)), it)) === false) return;
+      if ((await send(Object.fromEntries(new FormData(it)), it, touched)) === false) return;
       saved = sent;
       showUnsaved();
       if (draft) sessionStorage.removeItem(KEPT + draft);

@@ -1,0 +1,4 @@
+//! The desk as the members of an organisation use it, each in their role.
+
+mod edits;
+mod sums;
