@@ -22,7 +22,6 @@
 //! - `terms`: the largest terms that an event may have
 //! - `user_bookings`: a user's bookings over the events in memory
 //! - `recorded`: recorded logs, and the state that they lead to
-//! - `released_rules`: a recorded log for each branch that depends on the cluster version
 //! - `goldens`: the stored bytes of commands, changes and records, which never change
 
 mod attributes;
@@ -40,7 +39,6 @@ mod plan_changes;
 mod promises;
 mod receipts;
 mod recorded;
-mod released_rules;
 mod requests;
 mod restored_codes;
 mod risk;

@@ -11,6 +11,7 @@ mod every_change;
 mod every_command;
 pub(crate) mod file;
 mod payments;
+mod released_rules;
 mod round_trip;
 mod sales;
 mod samples;

@@ -11,9 +11,9 @@ use std::path::Path;
 use rowlock_core::codec;
 use sha2::{Digest as _, Sha256};
 
-use super::fixture::World;
-use super::goldens::file::{self, Entry, hex, unhex};
-use super::recorded::LOGS;
+use super::file::{self, Entry, hex, unhex};
+use crate::fixture::World;
+use crate::recorded::LOGS;
 
 const FILE: &str = "tests/goldens/v4-released-rules.txt";
 
