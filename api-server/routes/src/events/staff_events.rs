@@ -90,7 +90,7 @@ async fn list_page(
     let view = |hit| Some(with_card(hit, &OwnEventView::of(hit)?));
     let events = found.hits.iter().filter_map(view).collect();
     let pagination = Pagination::of(&found, &search_query);
-    let view = OwnEventsView { events, pagination, next_cursor: found.next.clone() };
+    let view = OwnEventsView { events, pagination, next_cursor: found.next };
     Ok(reply::json(StatusCode::OK, &view))
 }
 

@@ -148,7 +148,7 @@ async fn whole_chargeback_of_a_season_ticket_stops_its_card_on_all_dates() {
     let server = &Server::new();
     let season = Season::open(server).await;
     let alice = Subscriber::new(&season, &[0]).await;
-    let (card, booking) = (alice.card().await, alice.booking(0).to_string());
+    let (card, booking) = (alice.card().await, alice.booking(0).to_owned());
 
     record(server, &booking, "first", 40).await;
     check!(alice.scan(&card, 0).await => 200);

@@ -53,8 +53,8 @@ functions! { Client:
     ) -> Answer<RefundDecided>;
     async quote_return(it: &Client, id: BookingId, places: &[u32]) -> Answer<returns::ReturnQuote>;
     async quote_change(
-        it: &Client, id: BookingId, order: rowlock_client::exchange::ExchangeOrder, by_customer: bool,
-    ) -> Answer<rowlock_client::exchange::ChangeQuote>;
+        it: &Client, id: BookingId, order: exchange::ExchangeOrder, by_customer: bool,
+    ) -> Answer<exchange::ChangeQuote>;
     async settle_at_desk(
         it: &Client, id: BookingId, refund: u32, paid: (money::Tender, String), principal: Principal,
         key: RequestKey,
