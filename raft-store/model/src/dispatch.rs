@@ -34,7 +34,16 @@ impl Model {
         self.deallocate_given_up(&subscribed);
         self.unarchive_events_with_refunds_owed();
         self.serve_waitlists();
+        self.date_new_refunds_and_chargebacks();
         response
+    }
+
+    fn date_new_refunds_and_chargebacks(&mut self) {
+        for booking in self.events.iter_mut().flat_map(|event| &mut event.bookings) {
+            let ledger = &mut booking.ledger;
+            ledger.refund_times.resize(booking.refunds.len(), self.clock_ms);
+            ledger.chargeback_times.resize(ledger.chargebacks.len(), self.clock_ms);
+        }
     }
 
     pub(crate) fn dispatch(&mut self, request: &Request) -> Response {

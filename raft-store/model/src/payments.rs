@@ -29,6 +29,21 @@ impl Ledger {
 }
 
 impl Booking {
+    /// Returns true if the bank has taken back all that the seller still had when the last open chargeback came.
+    pub(super) fn is_wholly_charged_back(&self) -> bool {
+        let ledger = &self.ledger;
+        let open = ledger.chargebacks.iter().zip(&ledger.chargeback_times).filter(|(it, _)| !it.3);
+        let Some(last_ms) = open.map(|(_, at_ms)| at_ms).max() else { return false };
+
+        let mut kept = ledger.provider + ledger.desk.iter().map(|it| it.1).sum::<u64>();
+        for (refund, at_ms) in self.refunds.iter().zip(&ledger.refund_times) {
+            if at_ms <= last_ms {
+                kept = kept.saturating_sub(refund.1);
+            }
+        }
+        ledger.open_chargebacks() >= kept.saturating_sub(ledger.return_fees).max(1)
+    }
+
     pub(super) fn start_attempt(&mut self, key: u64) {
         self.state = BookingState::Paying;
         self.attempt += 1;

@@ -186,6 +186,9 @@ impl Model {
         if booking.check_ins.was_undone(place, key) || scan.as_ref().is_some_and(|it| it.2 == key) {
             return Response::Booking(self.snapshot(event_no, number));
         }
+        if booking.is_wholly_charged_back() {
+            return refuse(ErrorCode::TicketVoid);
+        }
         let today = match self.ticket_validity_day((event_no, number, place), self.clock_ms) {
             Ok(today) => today,
             Err(next) => return Response::Refused(ErrorCode::TicketNotToday, Vec::new(), next),
@@ -332,6 +335,9 @@ impl Model {
             || booking.check_ins.was_undone(place, key)
         {
             return ScanOutcome::Repeat;
+        }
+        if booking.is_wholly_charged_back() {
+            return ScanOutcome::Void;
         }
         let (holder, known_version) = match self.ticket(event_no, number, place) {
             Err(_) => return ScanOutcome::Void,

@@ -226,7 +226,7 @@ async fn admit(call: &Call, scan: DoorScan<'_>) -> Result<StaffTicket, Problem> 
     let Call { app, caller, request } = call;
     let (Payload { ticket: id, version, .. }, booking) = resolve_scan(call, scan).await?;
 
-    // The cluster does not check whether chargebacks have taken the whole price.
+    // Until cluster version 5 is in force, the cluster would admit a ticket whose whole price was charged back.
     if is_voided_by_chargeback(&booking) {
         let place = Some(id.item().into());
         return Err(Box::pin(explain_move(app, booking.id, place, Refusal::Void.into())).await);

@@ -20,9 +20,9 @@ use crate::request::Request;
 
 /// Maximum concurrent booking lookups.
 const CONCURRENT_LOOKUPS_MAX: usize = 16;
-/// A version that no ticket has. The cluster does not check whether chargebacks have taken a ticket's whole price, so
-/// such a ticket's scan is sent with this one. The cluster then recognises a repeat, or else records a conflict without
-/// using up the ticket.
+/// A version that no ticket has. Until cluster version 5 is in force, the cluster would accept a ticket whose whole price
+/// was charged back, so its scan is sent with this one. The cluster then recognises a repeat, or else records a conflict
+/// without using up the ticket.
 const VOID_VERSION: u32 = u32::MAX;
 
 #[derive(Clone, Copy, Debug)]

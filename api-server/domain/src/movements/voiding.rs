@@ -1,8 +1,8 @@
 //! Decides whether chargebacks make an order's tickets void.
 //!
 //! They do while one stands that was recorded with `void`, or while together they have taken the order's whole price. The
-//! cluster checks only the first. The second follows from the amounts, so it needs no record that could be left behind
-//! when one of several chargebacks is reversed.
+//! second follows from the amounts, so it needs no record that could be left behind when one of several chargebacks is
+//! reversed. From cluster version 5, the core's `is_wholly_charged_back` refuses scans by the same sum.
 
 use rowlock_client::types::{Booking, BookingState, Chargeback};
 

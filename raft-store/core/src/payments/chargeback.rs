@@ -6,6 +6,7 @@
 //! - The seller wins the dispute after the places were given up: the refund that was set off against the chargeback is
 //!   owed again.
 //! - The desk has paid a refund of an online sale: the bank can still take the whole charge.
+//! - The bank has taken the whole price, and the chargeback voids nothing: from cluster version 5, no ticket admits.
 //! - The provider reports a chargeback twice: its reference identifies the duplicate.
 
 use rowlock_proto::error_code::ErrorCode;
@@ -25,6 +26,30 @@ use crate::seats::booking::Booking;
 const CHARGEBACKS_MAX: usize = 8;
 
 impl Context<'_> {
+    /// Returns true if the chargebacks that stand have taken all that was paid for a confirmed booking's tickets.
+    ///
+    /// This follows from the amounts, so the tickets admit again as soon as one of the chargebacks is reversed.
+    pub(crate) fn is_wholly_charged_back(&self, booking: &Booking) -> bool {
+        if self.outbox.version < ClusterVersion::V5 {
+            return false;
+        }
+        let Some(money) = booking.money.as_deref() else { return false };
+        let standing = money.chargebacks.iter().filter(|part| part.reversed_ms.is_none());
+        let Some(latest_ms) = standing.map(|part| part.at_ms).max() else { return false };
+
+        // A later refund pays only what the chargebacks have left, so it can't complete the price. Counting it would bar
+        // tickets whose part of a chargeback another date has deducted, and which are therefore paid.
+        let earlier = booking.refunds().iter().filter(|refund| refund.decided_ms <= latest_ms);
+        let refunded: u128 = earlier.map(|refund| u128::from(refund.amount)).sum();
+
+        let at_desk: u128 = money.receipts.iter().map(|receipt| u128::from(receipt.amount)).sum();
+        let online = booking.charged_by_provider(self.event.total_of(booking));
+
+        let taken = u128::from(money.standing_chargebacks());
+        taken > 0
+            && taken + refunded + u128::from(money.return_fees) >= at_desk + u128::from(online)
+    }
+
     pub(crate) fn mark_chargeback(
         &mut self,
         principal: UserId,

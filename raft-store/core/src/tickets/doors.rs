@@ -77,6 +77,7 @@ impl Context<'_> {
             || self.event.state == EventState::Cancelled
             || booking.is_gone(place)
             || booking.is_voided_by_chargeback()
+            || self.is_wholly_charged_back(booking)
             || note.is_some_and(|note| note.void.is_some())
         {
             // Only a booking that was sold ever had tickets. For any other booking nobody can have been admitted, so

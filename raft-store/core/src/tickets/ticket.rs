@@ -167,6 +167,8 @@ impl Context<'_> {
         {
             return self.booking_answer(id);
         }
+        require(!self.is_wholly_charged_back(self.event.find_booking(id)?), ErrorCode::TicketVoid)?;
+
         let at_ms = self.outbox.clock.now_ms;
         let today = self.day_of_ticket(id, place, at_ms)?;
         let over = ticket.redeemed.clone().filter(|entry| entry.is_before(today));

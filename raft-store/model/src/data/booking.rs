@@ -155,6 +155,9 @@ pub struct Ledger {
     pub desk_refunds: BTreeSet<u32>,
     /// Chargebacks: the bank's reference, the amount, whether it voids the tickets, and whether it was reversed.
     pub chargebacks: Vec<(String, u64, bool, bool)>,
+    /// The time of each chargeback, and of each of the booking's refunds.
+    pub chargeback_times: Vec<u64>,
+    pub refund_times: Vec<u64>,
     /// Part of the chargebacks that was deducted from refunds.
     pub chargeback_offset: u64,
     /// Parts of chargebacks that were given to other bookings, and taken from them.

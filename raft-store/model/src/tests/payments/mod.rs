@@ -208,7 +208,15 @@ pub(super) fn command(harness: &Harness, request: PaymentRequest) -> (UserId, u6
 /// Returns the ledger without the fields that queries don't expose.
 pub(super) fn normalise(ledger: &Ledger) -> Ledger {
     let direct = ledger.direct.map(|_| 0);
-    Ledger { requested: 0, direct, chargeback_offset: 0, ..ledger.clone() }
+    let (chargeback_times, refund_times) = (Vec::new(), Vec::new());
+    Ledger {
+        requested: 0,
+        direct,
+        chargeback_offset: 0,
+        chargeback_times,
+        refund_times,
+        ..ledger.clone()
+    }
 }
 
 fn from_chargeback(it: Chargeback) -> (String, u64, bool, bool) {
