@@ -3,7 +3,6 @@
 
 use std::any::Any;
 use std::sync::Arc;
-use std::time::Duration;
 
 use api_app::app::App;
 use api_app::telemetry::metrics::UNKNOWN;
@@ -20,12 +19,9 @@ use rowlock_proto::ErrorCode;
 use tokio::time::{Instant, timeout_at};
 
 use crate::cards::contains_card_number;
-use crate::incoming::Declaration;
+use crate::incoming::{Declaration, ROUTE_TIME_MAX};
 use crate::run_to_end::RunToEnd;
 
-/// Timeout of a request. It is longer than a route waits for one call to the cluster or a provider, so that the route
-/// usually gives up first and can report what it knows.
-pub(crate) const ROUTE_TIME_MAX: Duration = Duration::from_secs(30);
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 const REQUEST_ID_CHARS_MAX: usize = 64;
 /// Default content security policy: scripts and pictures come from here only, and pages may style single elements by

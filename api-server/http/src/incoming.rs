@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use api_app::app::App;
 use api_app::identity::caller::{Caller, session_ended_problem};
@@ -21,9 +22,12 @@ use tokio::time::Instant;
 
 use crate::claim::{Claim, FILE_BYTES_MIN, FREE_BYTES};
 use crate::drain::Unread;
-use crate::exchange::ROUTE_TIME_MAX;
 use crate::path::BASE;
 use crate::rules::{Idempotency, Rules};
+
+/// Timeout of a request. It is longer than a route waits for one call to the cluster or a provider, so that the route
+/// usually gives up first and can report what it knows.
+pub(crate) const ROUTE_TIME_MAX: Duration = Duration::from_secs(30);
 
 const KEY_HEADER: HeaderName = HeaderName::from_static("idempotency-key");
 const KEY_CHARS_MAX: usize = 255;

@@ -18,7 +18,7 @@ use serde_json::Value;
 
 use crate::account::{email_links, identities, invitation, personal_data, sign_in};
 use crate::browse::{dates, embed, event, events, hall, hold, renewal, season};
-use crate::checkout::{hold_again, promotion, three_d_secure};
+use crate::checkout::three_d_secure;
 use crate::layout::organiser::{self, DeskUser};
 use crate::layout::{language, message};
 use crate::orders::extractors::{OrderOwner, OwnerForm};
@@ -27,8 +27,8 @@ use crate::orders::ticket_audience::{
     HolderForm, HolderVisitor, ReceiptVisitor, TicketForm, TicketVisitor,
 };
 use crate::orders::{
-    booking, booking_page, guest, my_tickets, new_codes, payment_return, returns, season_cards,
-    season_passes, ticket_files, ticket_link, ticket_pages,
+    booking, booking_page, guest, hold_again, my_tickets, new_codes, payment_return, promotion,
+    returns, season_cards, season_passes, ticket_files, ticket_link, ticket_pages,
 };
 use crate::session::audience::{
     AccountForm, AnyForm, AnyVisitor, EmbedForm, EmbedVisitor, Identified, InviteeForm, IssuerForm,

@@ -156,7 +156,7 @@ mod tests {
     use super::*;
 
     /// Complete logs have another format.
-    const LOGS: &str = "v1-logs.txt";
+    const LOGS: [&str; 2] = ["v1-logs.txt", "v4-released-rules.txt"];
 
     #[test]
     fn no_golden_file_is_left_out() {
@@ -164,6 +164,6 @@ mod tests {
             .unwrap()
             .map(|entry| entry.unwrap().file_name());
         let used = GOLDENS.len() + [EVERY_COMMAND, EVERY_CHANGE].len();
-        assert_eq!(files.filter(|name| name != LOGS).count(), used);
+        assert_eq!(files.filter(|name| LOGS.iter().all(|logs| name != logs)).count(), used);
     }
 }

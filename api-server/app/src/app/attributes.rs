@@ -12,7 +12,7 @@ use rowlock_client::types::{Event, EventId};
 use rowlock_client::{Error, Principal};
 
 use crate::app::App;
-use crate::indexer::as_indexed::as_indexed;
+use crate::app::as_indexed::as_indexed;
 
 /// Longest wait for attributes that a page or an email can do without.
 pub(crate) const OPTIONAL_TIME_MAX: Duration = Duration::from_secs(2);

@@ -1,5 +1,6 @@
 //! State that all routes share.
 
+pub(crate) mod as_indexed;
 mod attempt;
 pub mod attributes;
 mod change_backlog;
@@ -14,6 +15,7 @@ pub mod payment_quota;
 pub(crate) mod payment_state;
 pub(crate) mod quorum;
 pub mod restores;
+pub mod sellable;
 pub mod supervisor;
 mod version;
 
@@ -47,6 +49,7 @@ use crate::app::duties::Duties;
 use crate::app::payment_quota::PaymentQuota;
 use crate::app::payment_state::{PendingRestore, RunningPayments};
 use crate::app::quorum::QuorumCheck;
+use crate::app::sellable::SellableCache;
 use crate::broadcasters::Broadcasters;
 use crate::caches::attributes::AttributeCache;
 use crate::caches::events::EventCache;
@@ -64,7 +67,6 @@ use crate::caches::values::{DateLabel, ValueCache};
 use crate::delivery::email_budget::{EmailBudget, EmailLimits};
 use crate::delivery::email_queue::EmailQueue;
 use crate::delivery::webhook_sender::Sender;
-use crate::events::sellable::SellableCache;
 use crate::identity::caller::Caller;
 use crate::identity::passwords::Passwords;
 use crate::layout::{Layout, Layouts};

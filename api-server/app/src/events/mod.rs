@@ -16,5 +16,4 @@ pub(crate) mod run_times;
 pub mod search;
 pub(crate) mod season_attributes;
 pub mod seats;
-pub mod sellable;
 pub mod taxes;

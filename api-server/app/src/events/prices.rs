@@ -16,7 +16,7 @@ use rowlock_types::terms::{self as stored, Priced, Tariff};
 
 use crate::access::max_age::{MaxAge, Reads};
 use crate::app::App;
-use crate::events::sellable::{self, Categories};
+use crate::app::sellable::{self, Categories};
 use crate::events::taxes::Taxes;
 use crate::layout::Layout;
 

@@ -17,9 +17,9 @@ use rowlock_facts::attributes::{self, AttributesOf};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::as_indexed::as_indexed;
 use super::pending::Pending;
 use crate::app::App;
+use crate::app::as_indexed::as_indexed;
 
 const PAGE_EVENTS: u32 = 200;
 /// Limit of changes from before this server's start that are replayed into the idempotency cache.

@@ -3,7 +3,6 @@
 //!
 //! Invariant: the feed position stored on disk never passes a change that the stored documents lack (`pending`).
 
-pub(crate) mod as_indexed;
 mod committer;
 mod feed;
 pub mod pending;

@@ -10,10 +10,10 @@ use tokio::time::timeout;
 
 use crate::access::max_age::MaxAge;
 use crate::app::App;
+use crate::app::sellable;
 use crate::brand::READ_TIME_MAX;
 pub use crate::caches::values::DateLabel;
 use crate::events::prices::PriceList;
-use crate::events::sellable;
 
 /// Returns the published dates of the run that has this id, or this event.
 pub async fn dates(app: &App, id: EventId) -> Vec<RunDate> {

@@ -9,7 +9,7 @@ use rowlock_client::types::Event;
 use tokio::time::timeout;
 
 use crate::app::App;
-use crate::events::sellable;
+use crate::app::sellable;
 
 /// Longest wait for a read. The event must be shown even while its shard has no leader, or the hall's is down.
 const READ_TIME_MAX: Duration = Duration::from_millis(250);

@@ -8,7 +8,7 @@ use serde_json::Value;
 /// Operations that return one resource or one report. Their arrays are parts of it, and always complete.
 ///
 /// Any other GET with an array in its answer counts as a list, so that a new one can't be forgotten.
-const NOT_LISTS: [&str; 19] = [
+const NOT_LISTS: [&str; 20] = [
     "getBooking",
     "getBookingRenewal",
     "getBookingSeason",
@@ -27,6 +27,7 @@ const NOT_LISTS: [&str; 19] = [
     "getSalesReport",
     "getSeason",
     "getTreasurerReport",
+    "getVenue",
     "getVenueSeatMap",
 ];
 

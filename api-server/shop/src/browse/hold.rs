@@ -10,9 +10,10 @@ use axum::response::Response;
 use rowlock_client::types::{Booking, EventId};
 use rowlock_proto::ErrorCode;
 
+use crate::checkout::carry_over;
 use crate::layout::feedback::{self, Part};
+use crate::selection::Selection;
 use crate::selection::reservation::Reservation;
-use crate::selection::{Selection, carry_over};
 use crate::session::flash::Flash;
 use crate::session::redirects::{redirect, redirect_to_sign_in};
 use crate::session::visitor::{SubmittedForm, Visitor};

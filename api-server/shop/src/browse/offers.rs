@@ -3,9 +3,9 @@
 
 use std::cmp::Reverse;
 
+use api_app::app::sellable::Categories;
 use api_app::availability::Availability;
 use api_app::events::prices::PriceList;
-use api_app::events::sellable::Categories;
 use api_app::layout::Layout;
 use api_app::places::SEATS_MAX;
 use api_base::i18n::{number, t};

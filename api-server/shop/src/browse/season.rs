@@ -21,10 +21,11 @@ use crate::browse::hold::to_checkout;
 use crate::browse::sale::{Sale, Shown};
 use crate::browse::season_prices::SeasonPrices;
 use crate::browse::{art, season_offers};
+use crate::checkout::carry_over;
 use crate::layout::template::{self, Notice, Page};
 use crate::layout::{collage, feedback, organiser};
+use crate::selection::Selection;
 use crate::selection::reservation::Reservation;
-use crate::selection::{Selection, carry_over};
 use crate::session::redirects::{redirect, redirect_to_sign_in};
 use crate::session::visitor::{SubmittedForm, Visitor};
 

@@ -2,8 +2,8 @@
 
 use api_app::access::max_age::MaxAge;
 use api_app::app::App;
+use api_app::app::sellable;
 use api_app::events::prices::{PriceList, read_terms};
-use api_app::events::sellable;
 use api_app::seasons::Season;
 use api_app::seasons::stock::share_prices;
 use api_base::i18n::t;

@@ -11,10 +11,10 @@ pub(super) fn when(event: &Event) -> String {
 
 /// Each sentence with the dates that it is about. It is said once for them all, since a message must fit into a cookie.
 #[derive(Debug, Default)]
-pub(super) struct DateNotes(Vec<(String, Vec<String>)>);
+pub(crate) struct DateNotes(Vec<(String, Vec<String>)>);
 
 impl DateNotes {
-    pub(super) fn add(&mut self, event: &Event, sentence: &str) {
+    pub(crate) fn add(&mut self, event: &Event, sentence: &str) {
         let sentence = to_sentence(sentence);
         match self.0.iter_mut().find(|(known, _)| *known == sentence) {
             Some((_, dates)) => dates.push(when(event)),
@@ -23,7 +23,7 @@ impl DateNotes {
     }
 
     /// Returns the message; empty if there are no notes.
-    pub(super) fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         let notes =
             self.0.iter().map(|(sentence, dates)| format!("{}: {sentence}", dates.join("; ")));
         Vec::from_iter(notes).join(" ")

@@ -24,15 +24,12 @@ use crate::checkout::date_notes::when;
 use crate::layout::feedback::{Feedback, Part};
 use crate::layout::order_summary::{place_markup, render_heading};
 use crate::layout::template::{self, Notice, Page};
+use crate::selection::reservation::has_lapsed;
 use crate::selection::{Selection, alternative};
 use crate::session::visitor::Visitor;
 
 /// Name of the field with each hold that a form asks for again.
-pub(super) const DATE_FIELD: &str = "date";
-
-pub(crate) const fn has_lapsed(hold: &Booking) -> bool {
-    matches!(hold.state, BookingState::Expired | BookingState::Released)
-}
+pub(crate) const DATE_FIELD: &str = "date";
 
 /// A hold that has lapsed, and what can be done about it now.
 struct LapsedDate {

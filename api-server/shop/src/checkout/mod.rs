@@ -3,9 +3,9 @@
 pub(crate) mod bill;
 pub(crate) mod buyer;
 pub(crate) mod card_form;
+pub(crate) mod carry_over;
 pub(crate) mod cart;
-mod date_notes;
-pub(crate) mod hold_again;
+pub(crate) mod date_notes;
 pub(crate) mod lapsed;
 mod other_dates;
 pub(crate) mod page;

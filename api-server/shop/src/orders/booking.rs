@@ -8,10 +8,10 @@ use axum::response::Response;
 use rowlock_proto::ErrorCode;
 
 use crate::checkout::cart::Cart;
-use crate::checkout::lapsed::has_lapsed;
 use crate::checkout::{buyer, shown, ticket_types};
 use crate::layout::feedback::Part;
 use crate::orders::extractors::BookingForm;
+use crate::selection::reservation::has_lapsed;
 use crate::session::flash::Flash;
 use crate::session::redirects::{redirect, safe_next_path};
 

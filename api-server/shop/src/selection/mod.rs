@@ -9,7 +9,6 @@
 //! form, so a link from another site can't hold seats for the visitor.
 
 pub mod alternative;
-pub(crate) mod carry_over;
 pub(crate) mod reservation;
 
 use api_app::access::find;

@@ -31,7 +31,6 @@ use maud::{Markup, html};
 use rowlock_client::types::{Booking, BookingId, BookingState, EventId, SeatState, Seats};
 use rowlock_proto::ErrorCode;
 
-use crate::checkout::lapsed::has_lapsed;
 use crate::selection::Selection;
 use crate::session::visitor::Visitor;
 
@@ -261,4 +260,8 @@ async fn current_hold(
     }
     let now = access::find::booking(app, &held.value.id.to_string()).await;
     Ok(now.map_err(Problem::after_side_effect)?.value)
+}
+
+pub(crate) const fn has_lapsed(hold: &Booking) -> bool {
+    matches!(hold.state, BookingState::Expired | BookingState::Released)
 }

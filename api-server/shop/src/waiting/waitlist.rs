@@ -5,9 +5,9 @@
 
 use api_app::access::find;
 use api_app::access::max_age::MaxAge;
+use api_app::app::sellable::{self, Categories};
 use api_app::app::{App, Call};
 use api_app::events::prices::PriceList;
-use api_app::events::sellable::{self, Categories};
 use api_app::layout::Layout;
 use api_app::waiting::waitlist::{self, QUANTITY_MAX};
 use api_base::i18n::{many, t};

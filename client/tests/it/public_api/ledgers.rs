@@ -15,6 +15,7 @@ implements! {
     ledger::Share: [Data];
     refunds::BookingRefund: [Data, Default];
     returns::ReturnQuote: [Data, Copy];
+    exchange::ChangeQuote: [Data, Copy];
     terms::PriceRules: [Data, Default];
 }
 
@@ -36,6 +37,7 @@ public_fields! {
     }
     returns::ReturnQuote { amount: u64, fee: u64 }
     returns::ReturnQuote { reduction: u64 }
+    exchange::ChangeQuote { to_pay: u64, by_provider: u64, at_desk: u64, fee: u64, cash_step: u64 }
     terms::PriceRules { additional_taxes: Vec<u32>, waived_fees: Vec<u32> }
 }
 

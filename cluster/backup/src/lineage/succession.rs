@@ -10,6 +10,7 @@ use jiff::{SignedDuration, Timestamp};
 use rowlock_cluster_admin as admin;
 use rowlock_cluster_admin::diagnosis::printable;
 use rowlock_cluster_admin::diagnosis::succession::Succession;
+use rowlock_cluster_base::context::Context;
 use rowlock_location::Location;
 use rowlock_proto::v1;
 use tokio::net::TcpStream;
@@ -257,12 +258,12 @@ pub async fn record_restore(
     Ok(true)
 }
 
-/// Lifts the seals that abandoned histories have caused, in the cluster at `endpoints` and in the relatives of the history
-/// `name`. Returns the addresses of the nodes that had one.
+/// Lifts the seals that abandoned histories have caused, in the context's cluster if it has one, and in the relatives of
+/// the history `name`. Returns the addresses of the nodes that had one.
 pub async fn lift_seals(
     place: &Path,
     name: &str,
-    endpoints: &[String],
+    context: &Context,
 ) -> anyhow::Result<Vec<String>> {
     let catalog = Box::pin(Catalog::of_backups(&Location::open(place)?)).await?;
     let lineage = &catalog.lineage;
@@ -273,7 +274,8 @@ pub async fn lift_seals(
     let root = lineage.get(name).map(|it| lineage.root(it));
     let relatives = lineage.histories.iter().filter(|it| Some(lineage.root(it)) == root);
     let mut nodes: BTreeSet<String> = relatives.flat_map(|it| it.identity.nodes.clone()).collect();
-    if let Ok(Ok(map)) = timeout(member::ANSWER_WAIT_MAX, admin::map(endpoints)).await {
+    let endpoints = context.endpoints().unwrap_or_default();
+    if let Ok(Ok(map)) = timeout(member::ANSWER_WAIT_MAX, admin::map(&endpoints)).await {
         nodes.extend(map.nodes.into_iter().map(|node| node.addr));
     }
     Ok(Box::pin(superseded::lift_all(&catalog, &nodes)).await)

@@ -58,9 +58,7 @@ pub(super) async fn run(
 
     let mut unsealed_nodes = Vec::new();
     if !args.undo {
-        // The command needs no cluster.
-        let endpoints = context.endpoints().unwrap_or_default();
-        let lifted = Box::pin(lineage::lift_seals(&location, &history, &endpoints)).await;
+        let lifted = Box::pin(lineage::lift_seals(&location, &history, context)).await;
         unsealed_nodes = lifted.unwrap_or_else(|error| {
             context.reporter.note(&format!("warning: no seal was lifted: {error:#}"));
             Vec::new()

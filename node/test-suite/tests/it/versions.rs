@@ -50,7 +50,7 @@ async fn version_is_raised_only_with_all_nodes_up_and_then_earlier_programs_are_
     cluster.restart(4);
     have_versions(&cluster, [1; 4]).await;
     let to_it = v1::Hello { from_node: 1, to_node: 2, ..hello() };
-    let refused = handshake(&cluster, v1::Hello { protocol: 5, ..to_it }).await.unwrap_err();
+    let refused = handshake(&cluster, v1::Hello { protocol: 6, ..to_it }).await.unwrap_err();
     assert!(refused.message().contains("node 2 runs a program that supports"), "{refused}");
 
     cluster.stop(4);

@@ -11,13 +11,14 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use rowlock_client::types::{Booking, BookingState};
 
+use crate::checkout::carry_over;
 use crate::checkout::date_notes::DateNotes;
-use crate::checkout::lapsed::{DATE_FIELD, has_lapsed};
+use crate::checkout::lapsed::DATE_FIELD;
 use crate::layout::feedback::{self, Part};
 use crate::layout::shown::Shown;
 use crate::orders::extractors::BookingForm;
-use crate::selection::reservation::Reservation;
-use crate::selection::{Selection, carry_over};
+use crate::selection::Selection;
+use crate::selection::reservation::{Reservation, has_lapsed};
 use crate::session::flash::Flash;
 use crate::session::visitor::{ORDERS_MAX, SubmittedForm, Visitor};
 

@@ -6,7 +6,7 @@ use rowlock_facts::attributes::AttributesOf;
 use rowlock_facts::attributes::keys::event::ANNOUNCED_MAP;
 
 use crate::app::App;
-use crate::events::sellable;
+use crate::app::sellable;
 
 /// Returns the event without its removed seats, and with only the prices that can be paid.
 ///
