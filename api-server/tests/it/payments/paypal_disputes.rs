@@ -84,6 +84,21 @@ async fn p6_claim_that_is_settled_for_a_part_counts_with_that_part() {
 }
 
 #[tokio::test]
+async fn p6_refund_of_the_rest_does_not_reverse_a_lost_claim() {
+    let (fake, server, booking) = paid().await;
+    fake.set_dispute("40.00", open_claim());
+    check!(report(&server).await => 200);
+    assert_eq!(refund_rest(&fake, &server, &booking).await, 12_000);
+
+    fake.set_dispute("40.00", won_by_buyer("CHARGEBACK", "NO_SELLER_RESPONSE", "40.00"));
+    check!(report(&server).await => 200);
+
+    http!(server, "organiser" GET "/bookings/{booking}" => .chargebacks[*].amount == [40.0],
+        .chargebacks[0].reversedAt == null);
+    assert_eq!(fake.account(&booking).await.refunded, 12_000);
+}
+
+#[tokio::test]
 async fn lost_claim_voids_the_tickets_although_paypal_lists_it_as_a_refund() {
     let (fake, server, booking) = paid().await;
     fake.refund_by_hand("160.00");
