@@ -8,6 +8,23 @@ use http::HeaderMap;
 /// Largest number of addresses that are read from one forwarding header.
 const FORWARDS_MAX: usize = 32;
 
+/// Headers that only proxies add, apart from those that begin with `x-forwarded-`.
+const PROXY_HEADERS: [&str; 13] = [
+    "cf-connecting-ip",
+    "fastly-client-ip",
+    "forwarded",
+    "front-end-https",
+    "true-client-ip",
+    "via",
+    "x-client-ip",
+    "x-cluster-client-ip",
+    "x-envoy-external-address",
+    "x-original-forwarded-for",
+    "x-real-ip",
+    "x-scheme",
+    "x-url-scheme",
+];
+
 /// An IP network: the addresses whose first `bits` bits equal those of `address`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Network {
@@ -75,13 +92,18 @@ pub fn is_local_request(origin: Origin<'_>) -> bool {
     origin.peer.is_some_and(|peer| peer.is_loopback()) && !is_forwarded(origin)
 }
 
-/// Returns the proxy on this machine or in a private network that has passed the request on, if it is not one of `proxies`.
-/// The client's address is then unknown. A client on the Internet can forge the forwarding headers, but not a private
-/// address.
-pub(crate) fn unnamed_proxy(origin: Origin<'_>, proxies: &[Network]) -> Option<IpAddr> {
+/// Returns the proxy that has passed the request on, if the client's address is unknown behind it. That is one of `proxies`
+/// that has not named its client, or any other on this machine or in a private network. A client on the Internet can forge
+/// the forwarding headers, but not a private address.
+pub(crate) fn opaque_proxy(origin: Origin<'_>, proxies: &[Network]) -> Option<IpAddr> {
     let peer = origin.peer?;
+    let is_named = |address: IpAddr| proxies.iter().any(|network| network.contains(address));
+    if is_named(peer) && is_forwarded(origin) && !names_client(origin.headers) {
+        return Some(peer);
+    }
+
     let (last_known, has_earlier) = follow_forwarded(peer, origin.headers, proxies);
-    if !is_private(last_known) || proxies.iter().any(|network| network.contains(last_known)) {
+    if !is_private(last_known) || is_named(last_known) {
         return None;
     }
 
@@ -102,8 +124,17 @@ const fn is_private(address: IpAddr) -> bool {
 }
 
 fn is_forwarded(origin: Origin<'_>) -> bool {
-    let names = ["forwarded", "x-forwarded-for", "x-forwarded-host", "x-real-ip", "via"];
-    names.iter().any(|name| origin.headers.contains_key(*name))
+    origin.headers.keys().any(|name| {
+        name.as_str().starts_with("x-forwarded-") || PROXY_HEADERS.contains(&name.as_str())
+    })
+}
+
+/// True if `X-Forwarded-For` ends with an address. Only the end is read, since the client can spoil the rest.
+fn names_client(headers: &HeaderMap) -> bool {
+    let Some(line) = headers.get_all("x-forwarded-for").iter().next_back() else { return false };
+    let text = String::from_utf8_lossy(line.as_bytes());
+    let last = text.rsplit(',').next().unwrap_or_default();
+    parse_forwarded_address(last.trim()).is_some()
 }
 
 /// Follows the forwarding header back from the peer, through our own proxies. Returns the first address that is not one

@@ -224,6 +224,23 @@ async fn requests_that_need_a_limit_by_address_are_refused_behind_an_unnamed_pro
 }
 
 #[tokio::test]
+async fn buyers_behind_a_proxy_that_names_no_client_are_not_limited_as_one() {
+    let login = json!({"email": "ann@example.org", "password": "correct horse"});
+    for named in [None, Some("127.0.0.1")] {
+        let proxies = named.iter().map(|it| it.parse().unwrap()).collect();
+        let server = Server::with(|options| options.rate_limit = Some(proxies));
+
+        http!(server, anyone POST "/auth/login" peer "127.0.0.1:80" ["x-forwarded-proto": "https"] with login
+            => 503 "unavailable", has "X-Forwarded-For");
+        http!(server, anyone POST "/auth/login" peer "127.0.0.1:80" ["x-real-ip": "198.51.100.1"] with login => 503);
+        http!(server, anyone POST "/auth/login" peer "127.0.0.1:80" ["x-forwarded-for": "unknown"] with login => 503);
+
+        // A program on the proxy's machine is a client like any other.
+        http!(server, anyone POST "/auth/login" peer "127.0.0.1:80" with login => 401);
+    }
+}
+
+#[tokio::test]
 async fn client_in_a_private_network_is_not_taken_for_a_proxy() {
     let server = Server::rate_limited();
     let login = json!({"email": "ann@example.org", "password": "correct horse"});

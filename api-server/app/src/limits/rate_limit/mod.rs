@@ -177,13 +177,13 @@ impl Limiter {
     }
 
     /// Returns the rate limit key for the request's address. Returns `None` if limits by address are off, or if the
-    /// request comes through a proxy that is not in `--trusted-proxies`. All users would share that proxy's address,
-    /// and lock one another out.
+    /// request comes through a proxy that is not in `--trusted-proxies`, or does not name its client. All users would
+    /// share that proxy's address, and lock one another out.
     fn client_by_address(&self, origin: Origin<'_>) -> Option<Client> {
         let proxies = self.proxies.as_ref()?;
-        if let Some(proxy) = address::unnamed_proxy(origin, proxies) {
+        if let Some(proxy) = address::opaque_proxy(origin, proxies) {
             self.unnamed_proxy_report.call_once(|| {
-                tracing::error!(%proxy, "sign-ins and guests' holds through this proxy are refused; add it to --trusted-proxies");
+                tracing::error!(%proxy, "sign-ins and guests' holds through this proxy are refused; it must be in --trusted-proxies, and send X-Forwarded-For");
             });
             return None;
         }
@@ -358,8 +358,8 @@ impl Charge {
     /// Returns the problem for a request that is beyond a limit, or can't be counted.
     pub fn refusal(&self) -> Option<Problem> {
         if self.lacks_address {
-            let detail = "this request came through a proxy that the server does not know; its operator must add \
-                          the proxy to --trusted-proxies";
+            let detail = "this request came through a proxy that hides your address from the server; its operator must \
+                          list the proxy in --trusted-proxies, and make it send X-Forwarded-For";
             return Some(Problem::new(ErrorCode::Unavailable, detail));
         }
 
