@@ -171,6 +171,7 @@ pub(crate) struct TermsView {
 /// Get the terms of sale of an event.
 ///
 /// Limits, fees, taxes, ticket types, capacities, refund policy, promotions and channels. Access codes come in pages.
+/// The other lists are whole on the first page, and empty on later ones.
 #[utoipa::path(get, path = "/events/{eventId}/terms", tag = "terms",
     params(("limit" = Option<u32>, Query, minimum = 1, maximum = 1000, description = "How many access codes a page has; 100 by default"),
         ("cursor" = Option<String>, Query, description = "nextCursor of the previous page")),
@@ -189,7 +190,7 @@ pub(crate) async fn get(
     let promotions = terms.promotions.iter();
     let channels = terms.channels.iter();
     let next = u32::try_from(terms.codes.len()).unwrap_or(u32::MAX).saturating_add(after);
-    let view = TermsView {
+    let mut view = TermsView {
         event_id: managed.event.id.to_string(),
         limits: LimitsView::of(terms.limits, buyer_rules),
         fees: FeeView::list(&terms.fees, &price_rules.waived_fees, &managed),
@@ -208,5 +209,15 @@ pub(crate) async fn get(
         codes: terms.codes.into_iter().map(CodeView::of).collect(),
         next_cursor: terms.more_codes.then(|| next.to_string()),
     };
+
+    // A caller that joins the pages of any of these lists must get each item once.
+    if after > 0 {
+        view.fees.clear();
+        view.taxes.clear();
+        view.ticket_types.clear();
+        view.capacities.clear();
+        view.promotions.clear();
+        view.channels.clear();
+    }
     Ok(reply::json_at(StatusCode::OK, found.at, &view))
 }

@@ -124,7 +124,7 @@ async fn access_code_opens_its_channel() {
     let terms = http!(server, "organiser" GET "/events/{event}/terms?limit=1" => .codes[0].code == "a-1",
         .codes[0].uses == 1, .channels[0].places == 1, .channels[0].keptSeatIds == [seats[0]]);
     http!(server, "organiser" GET ("/events/{event}/terms?cursor={}", terms.text_at("/nextCursor"))
-        => .codes[0].code == "a-2", .nextCursor == null, .codes[0].revoked == true);
+        => .codes[0].code == "a-2", .nextCursor == null, .codes[0].revoked == true, .channels == json!([]));
 
     http!(server, "organiser" POST "/events/{event}/free-seats" {"seatIds": [seats[0]]} => 204);
     http!(server, "organiser" DELETE path => 204);
