@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use api_base::time;
 use serde_json::{Map, Value};
 
 /// The meaning that a route gives to a field which its body lacks.
@@ -40,6 +41,17 @@ pub(super) fn merge(
     mut body: Map<String, Value>,
     current: &Value,
 ) -> Result<Map<String, Value>, Vec<Conflict>> {
+    // All that the caller saw of a deleted object conflicts, so that an edit can't bring back a part of it.
+    if current.is_null() {
+        let seen = fields.iter().copied().filter(|&field| !is_missing(&original[field]));
+        let gone: Vec<Conflict> = seen
+            .map(|field| Conflict { path: vec![field.to_owned()], value: Value::Null })
+            .collect();
+        if !gone.is_empty() {
+            return Err(gone);
+        }
+    }
+
     // A caller who saw no object creates one, which must not be mixed with one that somebody else has created.
     let creates = omitted == Omitted::Cleared && original.as_object().is_some_and(Map::is_empty);
     let mut conflicts = Vec::new();
@@ -82,8 +94,10 @@ impl Versions<'_> {
 
     /// Returns the edited value as a whole.
     fn replace(self, path: &[String], conflicts: &mut Vec<Conflict>) -> Value {
-        let is_known = is_equal(self.original, self.current, is_default)
-            || is_equal(self.edited, self.current, is_default);
+        // Within a field, 0 is a value like any other: a free category is not one without a price.
+        let is_blank: fn(&Value) -> bool = if path.len() > 1 { is_empty } else { is_default };
+        let is_known = is_equal(self.original, self.current, is_blank)
+            || is_equal(self.edited, self.current, is_blank);
         if !is_known {
             conflicts.push(Conflict { path: path.to_vec(), value: self.current.clone() });
         }
@@ -186,11 +200,18 @@ fn is_default(value: &Value) -> bool {
     }
 }
 
-/// Compares by meaning: 30 equals 30.0, lists of names have no order, and all blank values are equal.
+fn is_empty(value: &Value) -> bool {
+    !value.is_number() && is_default(value)
+}
+
+/// Compares by meaning: 30 equals 30.0, times are instants, lists of names have no order, and all blank values are equal.
 fn is_equal(one: &Value, other: &Value, is_blank: fn(&Value) -> bool) -> bool {
     match (one, other) {
         _ if is_blank(one) && is_blank(other) => true,
         (Value::Number(one), Value::Number(other)) => one.as_f64() == other.as_f64(),
+        (Value::String(one), Value::String(other)) => {
+            one == other || time::parse(one).is_some_and(|ms| time::parse(other) == Some(ms))
+        }
         (Value::Array(one), Value::Array(other)) => match (as_names(one), as_names(other)) {
             _ if one.len() != other.len() => false,
             (Some(one), Some(other)) => one == other,

@@ -191,8 +191,19 @@ function returns(path, policy, currency) {
     element: el("div.stack.tight", el("label.check", allowed, t("Buyers can return tickets themselves")), more, el("p.small.soft", t("You can always refund an order yourself."))),
     value: () => (allowed.checked ? { hoursBefore: Number(inputOf(hours).value), [unit.value]: Number(inputOf(fee).value) } : {}),
     path: `${path}/refund-policy`,
-    send: (to, body) => ("hoursBefore" in body ? api.put(to, body) : api.remove(to)),
+    send: (to, body) => ("hoursBefore" in body ? api.put(to, body) : removePolicy(path, body.original)),
   };
+}
+
+/** A DELETE takes no `original`, so the page compares it, and refuses a changed policy as the server would. */
+async function removePolicy(path, original) {
+  const { refundPolicy } = await api.get(`${path}/terms`, { limit: 1 });
+  const conflicts = ["hoursBefore", "perPlace", "perBooking", "percent"]
+    .map((name) => ({ path: [name], value: refundPolicy?.[name] ?? null }))
+    .filter(({ path: [name], value }) => value !== (original[name] ?? null));
+  if (refundPolicy && conflicts.length > 0) throw new api.Problem(409, { code: "changed-meanwhile", conflicts });
+
+  return api.remove(`${path}/refund-policy`);
 }
 
 function transfers(path, isAllowed) {

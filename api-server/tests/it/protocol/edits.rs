@@ -186,6 +186,42 @@ async fn edits_of_one_field_of_an_event_conflict() {
 }
 
 #[tokio::test]
+async fn edit_of_a_deleted_policy_conflicts_and_can_restore_all_of_it() {
+    let (server, event) = Server::with_event().await;
+    let path = format!("/events/{event}/refund-policy");
+    let read = json!({"hoursBefore": 0, "perPlace": 2});
+    http!(server, "organiser" PUT path with read => 200);
+    http!(server, "admin" DELETE path => 204);
+
+    http!(server, "organiser" PUT path {"hoursBefore": 24, "perPlace": 2, "original": read}
+        => 409 "changed-meanwhile", .conflicts[*].field == ["hoursBefore", "perPlace"]);
+
+    let shown = json!({"hoursBefore": null, "perPlace": null});
+    http!(server, "organiser" PUT path {"hoursBefore": 24, "perPlace": 2, "original": shown}
+        => 200, .hoursBefore == 24, .perPlace == 2.0);
+}
+
+#[tokio::test]
+async fn price_of_zero_is_not_taken_for_a_missing_one() {
+    let (server, event) = Server::with_event().await;
+    let path = format!("/events/{event}/prices");
+    http!(server, "admin" PUT path {"prices": {"Balcony": 0, "Floor": 250}} => 200);
+
+    let edit =
+        json!({"prices": {"Balcony": 5, "Floor": 250}, "original": {"prices": {"Floor": 250}}});
+    http!(server, "organiser" PUT path with edit => 409 "changed-meanwhile", .field == "prices.Balcony");
+}
+
+#[tokio::test]
+async fn times_in_original_are_compared_as_instants() {
+    for written in ["2099-12-15T12:00:00-07:00", "2099-12-15T19:00:00.000Z"] {
+        let (server, event) = Server::with_event().await;
+        let edit = json!({"date": NEW_DATE, "original": {"date": written}});
+        http!(server, "organiser" PATCH "/events/{event}" with edit => 200, .date == NEW_DATE);
+    }
+}
+
+#[tokio::test]
 async fn edits_of_one_field_of_other_objects_conflict() {
     let world = World::of_organisation().await;
     let server = &world.server;
