@@ -16,11 +16,16 @@ const LEADING_DIGITS_MAX: usize = 7;
 const DINERS_DIGITS: usize = 14;
 /// Length of the airlines' UATP cards, which begin with 1, and of former cards that begin with 18, 20 or 21.
 const UATP_DIGITS: usize = 15;
+/// Length of four groups of four digits, with full stops between them.
+const DOTTED_BYTES: usize = 19;
+/// Words that people write directly before a card's number. After any other letters, digits are part of an id.
+const CARD_WORDS: [&str; 5] = ["amex", "card", "karte", "maestro", "visa"];
 /// Longest name of a field that a refusal repeats.
 const NAME_BYTES_MAX: usize = 64;
 
 /// True if `text` has a card number in it: 13 to 19 digits, perhaps in groups with single spaces or hyphens between,
 /// that pass Luhn's check and touch no other letter or digit. Other numbers may stand beside it, such as an expiry date.
+/// It may also follow a word such as "Visa" directly, or be four groups of four with full stops between them.
 pub fn contains_card_number(text: &str) -> bool {
     let mut from = 0;
     while let Some(offset) = text[from..].find(|it: char| it.is_ascii_digit()) {
@@ -29,6 +34,9 @@ pub fn contains_card_number(text: &str) -> bool {
         if end - start >= DIGITS_MIN
             && run_has_card(&text[..start], &text[start..end], &text[end..])
         {
+            return true;
+        }
+        if begins_with_dotted_card(&text[..start], &text[start..]) {
             return true;
         }
         from = end;
@@ -58,13 +66,38 @@ fn run_length(text: &str) -> usize {
     length
 }
 
+fn is_word_part(character: char) -> bool {
+    character.is_alphanumeric() || character == '_'
+}
+
+/// True if digits after `before` may continue an id or an IBAN, a phone number, or a decimal number.
+fn is_continued(before: &str) -> bool {
+    let ends_with_word = |word: &&str| {
+        let end = before.get(before.len().saturating_sub(word.len())..);
+        end.is_some_and(|end| end.eq_ignore_ascii_case(word))
+    };
+
+    (before.ends_with(is_word_part) && !CARD_WORDS.iter().any(ends_with_word))
+        || before.ends_with('+')
+        || before.strip_suffix('.').is_some_and(|it| it.ends_with(|it: char| it.is_ascii_digit()))
+}
+
+/// Full stops also divide dates, amounts, versions and addresses, so only the usual groups of a card count.
+fn begins_with_dotted_card(before: &str, text: &str) -> bool {
+    let Some((number, after)) = text.split_at_checked(DOTTED_BYTES) else { return false };
+    let is_group = |group: &str| {
+        group.len() == FIRST_GROUP_DIGITS && group.bytes().all(|byte| byte.is_ascii_digit())
+    };
+
+    number.split('.').all(is_group)
+        && !is_continued(before)
+        && !after.strip_prefix('.').unwrap_or(after).starts_with(is_word_part)
+        && is_valid_number(number.as_bytes())
+}
+
 /// True if a run of digit groups, which stands between `before` and `after`, has a card number.
 fn run_has_card(before: &str, run: &str, after: &str) -> bool {
-    let is_word_part = |character: char| character.is_alphanumeric() || character == '_';
-    // The run may continue an id or an IBAN, a phone number, or a decimal number.
-    let is_continuation = before.ends_with(is_word_part)
-        || before.ends_with('+')
-        || before.strip_suffix('.').is_some_and(|it| it.ends_with(|it: char| it.is_ascii_digit()));
+    let is_continuation = is_continued(before);
 
     // A last group that touches a letter belongs to that word.
     let run = if after.starts_with(is_word_part) {
@@ -219,6 +252,10 @@ mod tests {
             "Card no.4242424242424242",
             "«4242\u{a0}4242\u{a0}4242\u{a0}4242»",
             "42 42 42 42 42 42 42 42",
+            "Visa4242 4242 4242 4242",
+            "MasterCard5555555555554444",
+            "4242.4242.4242.4242",
+            "It is 4242.4242.4242.4242. Thanks",
         ] {
             assert!(contains_card_number(text), "{text}");
         }
@@ -241,6 +278,12 @@ mod tests {
             "73282932000074",
             "SIRET 380 000 000 00006",
             "0.4242424242424242",
+            "card_4242424242424242",
+            "INV4242 4242 4242 4242",
+            "4242.4242.4242.4241",
+            "DE00.4242.4242.4242.4242.00",
+            "4242.4242.4242.4242.pdf",
+            "4.242.424.242.424.242",
             "DE00 4242 4242 4242 4242 00",
         ] {
             assert!(!contains_card_number(text), "{text}");
