@@ -50,6 +50,11 @@ pub struct Summary {
 }
 
 impl History {
+    /// Returns true if this is a playground or a rehearsal, whose sales are no reason to doubt the real `other`.
+    fn yields_to(&self, other: &Self) -> bool {
+        self.is_copy() && !other.is_copy()
+    }
+
     pub(super) fn starts_with(&self, prefix: &str) -> bool {
         // The first digits of a cluster id must not match an id by chance.
         self.name.starts_with(prefix) || self.identity.id == prefix
@@ -127,7 +132,7 @@ impl Catalog {
                 true => self.last_command(history),
                 false => self.newest_of(&history.name).map(|it| it.manifest.began),
             };
-            (self.standing(history), newest)
+            (self.standing(history), !history.is_copy(), newest)
         })
     }
 
@@ -168,7 +173,10 @@ impl Catalog {
             bail!("{} holds no backup of that cluster", self.location);
         };
         let is_rival = |it: &&History| {
-            it.name != best.name && !it.identity.is_sealed && self.standing(it) == State::Branch
+            it.name != best.name
+                && !it.identity.is_sealed
+                && !it.yields_to(best)
+                && self.standing(it) == State::Branch
         };
         for other in named.iter().copied().filter(is_rival) {
             let (name, rival) = (&best.name, &other.name);
@@ -235,6 +243,9 @@ impl Catalog {
                 && self.lineage.descendants(&it.name).any(|(_, next)| next.began() <= at)
         };
         found.retain(|it| is_real(it) || !has_real);
+        if !found.iter().all(|it| it.is_copy()) {
+            found.retain(|it| !it.is_copy());
+        }
         if !found.iter().all(|it| had_ended(it)) {
             found.retain(|it| !had_ended(it));
         }
@@ -269,7 +280,7 @@ impl Catalog {
         let (chosen, prefix) =
             (self.lineage.get(name)?, from_cluster.unwrap_or_default().to_ascii_lowercase());
         let others =
-            self.lineage.histories.iter().filter(|it| it.name != name && it.starts_with(&prefix));
+            self.lineage.histories.iter().filter(|it| it.name != name && it.starts_with(&prefix) && !it.yields_to(chosen));
         let reasons =
             others.filter(|it| at.is_none_or(|at| it.began() <= at)).filter_map(|other| {
                 let is_successor =

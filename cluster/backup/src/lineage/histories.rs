@@ -293,13 +293,13 @@ impl Lineage {
         first.predecessor.as_ref().unwrap_or(&first.name)
     }
 
-    /// Returns the histories that descend from `name` and are not abandoned, each with the direct successor that leads
-    /// to it.
+    /// Returns the histories that descend from `name` and are neither abandoned nor copies, each with the direct
+    /// successor that leads to it.
     pub(crate) fn descendants<'a>(
         &'a self,
         name: &'a str,
     ) -> impl Iterator<Item = (&'a History, &'a History)> {
-        let others = self.histories.iter().filter(move |it| it.name != name && !it.is_abandoned);
+        let others = self.histories.iter().filter(move |it| it.name != name && !it.is_abandoned && !it.is_copy());
         others.filter_map(move |it| {
             Some((it, self.ancestry(it).find(|link| link.predecessor.as_deref() == Some(name))?))
         })

@@ -145,17 +145,20 @@ pub async fn still_runs_in(
     let (lineage, own) = (&catalog.lineage, history_of(catalog, chosen)?);
     let related = lineage.histories.iter().filter(|it| lineage.root(it) == lineage.root(own));
     let look = async |history: &History| {
-        // The addresses of a cluster that ended long ago may have any other use by now.
-        let is_branch = catalog.state(history) >= super::State::Branch && !history.is_copy();
-        if history.identity.is_sealed || !(history.name == own.name || is_branch) {
+        let is_chosen = history.name == own.name;
+        if !is_chosen && (history.is_abandoned || history.is_copy()) {
             return None;
         }
 
+        // The location may be outdated: a seal can be undone, and a replaced cluster can be switched on again.
+        let has_ended = history.identity.is_sealed
+            || (!is_chosen && catalog.state(history) < super::State::Branch);
+
         // If the restore is repeated, the new cluster's own archive may grow.
         let is_new = new.is_some_and(|map| hex::encode(&map.cluster) == cluster_of(&history.name));
-        let evidence = match answers(history, new, ignored).await {
+        let evidence = match answers(history, has_ended, new, ignored).await {
             Some(evidence) => evidence,
-            None if is_new => return None,
+            None if is_new || has_ended => return None,
             None => grows(catalog, history).await?,
         };
         Some(format!("cluster {} is still running: {evidence}", history.name))
@@ -174,8 +177,12 @@ pub async fn still_runs_in(
 /// Asks the history's nodes. An idle cluster shows no other sign of life, and neither does one without an archiver.
 ///
 /// A node counts even without a leader, since the cluster sells again as soon as a majority is back.
+///
+/// If the location says that the history `has_ended`, only a node that proves the opposite counts. Its addresses may
+/// have any other use by now, and its nodes may well run under a seal.
 async fn answers(
     history: &History,
+    has_ended: bool,
     new: Option<&v1::ClusterMap>,
     ignored: &[String],
 ) -> Option<String> {
@@ -189,13 +196,14 @@ async fn answers(
         // The old nodes refuse the certificate of a new CA.
         let Ok(status) = admin::status(addr).await else {
             let evidence = format!("its node's address {addr} accepts connections");
-            return (!has_hung_up && !ignored.contains(addr)).then_some(evidence);
+            return (!has_ended && !has_hung_up && !ignored.contains(addr)).then_some(evidence);
         };
         let store = admin::look(addr).await.ok().and_then(|it| it.store);
         let stores = Stores::of(store.map(|it| (status.node, it.incarnation)));
         let is_own = hex::encode(&status.cluster) == cluster_of(&history.name)
             && history.identity.stores.matches(&stores) != Some(false);
-        (is_own && !member::is_sealed([&status])).then(|| format!("its node at {addr} answers"))
+        let is_sealed = member::is_sealed([&status]) || (has_ended && status.alarms.iter().any(|it| it.kind == "superseded"));
+        (is_own && !is_sealed).then(|| format!("its node at {addr} answers"))
     };
     let is_reused =
         |addr: &String| new.is_some_and(|map| map.nodes.iter().any(|it| it.addr == *addr));
@@ -356,10 +364,7 @@ pub async fn abandon(
 
 /// Describes a sign that the cluster of `history` runs without a seal.
 async fn may_sell(history: &History) -> Option<String> {
-    if history.identity.is_sealed {
-        return None;
-    }
-    let evidence = Box::pin(answers(history, None, &[])).await?;
+    let evidence = Box::pin(answers(history, history.identity.is_sealed, None, &[])).await?;
     Some(format!("cluster {} seems to be running: {evidence}", history.name))
 }
 

@@ -633,3 +633,20 @@ async fn stopped_cluster_has_a_successor_until_that_is_abandoned() {
     folder.put("restore-c", b"{".to_vec()).await.unwrap();
     succession::succession_of(&world.catalog().await, "a").unwrap_err();
 }
+
+#[tokio::test]
+async fn copy_with_the_newest_backup_neither_replaces_its_original_nor_casts_doubt() {
+    let mut world = World::new(false);
+    let mut real = world.selling("aa").await;
+    let mut copy = world.restore(&real, "bb", false).await;
+    copy.origin.as_mut().unwrap().is_copy = true;
+    world.back_up(&mut copy).await;
+    assert_eq!(world.states().await, [State::Current, State::Branch]);
+
+    for _ in 0..2 {
+        assert_eq!(world.chosen(None, None).await, Ok((real.number, 21)));
+        assert_eq!(world.catalog().await.default_doubt(), None);
+        world.back_up(&mut real).await;
+    }
+    assert!(world.is_whole(&copy).await);
+}

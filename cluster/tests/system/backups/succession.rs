@@ -235,11 +235,36 @@ async fn restored_playground_seals_nothing_even_with_a_backup_in_the_location() 
 
     copy.json("backup create all");
     copy.json("backup archive all --once");
+    assert_eq!(old.histories("state"), ["current", "branch"]);
+    new.run("backup restore all --yes").exits(1).notes("is still running");
     old.back_up();
     assert!(sells(&old).await);
 
     old.stop();
-    new.json("backup restore all --from-cluster aaaa --yes");
+    new.json("backup restore all --yes");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn p1_restore_is_refused_while_a_replaced_cluster_sells() {
+    let dir = tempfile::tempdir().unwrap();
+    let (old, mut lost) = replaced(dir.path()).await;
+    lost.back_up();
+    lost.stop();
+    assert_eq!(old.histories("state"), ["replaced", "current"]);
+
+    let third = Cluster::start(dir.path(), "c", "");
+    third.run("backup restore all --yes").exits(1).notes(&format!("{} answers", old.addr));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn p1_backup_from_under_a_seal_is_not_restored_after_that_is_undone() {
+    let dir = tempfile::tempdir().unwrap();
+    let (old, new) = old_and_new(dir.path()).await;
+    old.json("backup seal all --no-standby --yes");
+    old.json("backup create single");
+    old.json("backup seal all --undo");
+
+    new.run("backup restore single --yes").exits(1).notes("is still running");
 }
 
 #[tokio::test(flavor = "multi_thread")]
