@@ -51,6 +51,8 @@ const MEET_WAIT_MAX: Duration = Duration::from_secs(10);
 /// A stream on which nothing comes for this long is dead.
 const CHUNK_WAIT_MAX: Duration = Duration::from_secs(60);
 const REPORT_BYTES_MAX: usize = 2_048;
+/// The metadata of a report that may set or lift a seal.
+const SEALS_KEY: &str = "rowlock-seals";
 
 /// Implements the `Backup` service.
 #[derive(Clone, Debug)]
@@ -268,6 +270,11 @@ impl Service {
         &self,
         request: Request<v1::SuccessorReport>,
     ) -> Result<Response<v1::SuccessorReportReply>, Status> {
+        // Releases before 0.4.0 report playgrounds too, and take an emptied location for one without a successor.
+        if !request.metadata().contains_key(SEALS_KEY) {
+            return Ok(Response::new(v1::SuccessorReportReply {}));
+        }
+
         let report = request.into_inner();
         if report.location.len() + report.successor.len() > REPORT_BYTES_MAX {
             return Err(Status::invalid_argument("the report is too long"));

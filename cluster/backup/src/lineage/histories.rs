@@ -29,6 +29,9 @@ pub struct History {
     /// True if a take-over has begun to follow its archive, and has not finished.
     pub is_followed: bool,
     pub(super) restore: Option<Restore>,
+    /// True if its restore has written a record in order to seal the old cluster. Nothing else is proof enough to stop
+    /// a shop: manifests can be copied without the record that abandons them, and releases before 0.4.0 recorded trials.
+    pub(super) seals_predecessor: bool,
     pub(super) is_abandoned: bool,
     /// True if an archiver keeps its identity up to date.
     pub(super) has_record: bool,
@@ -127,7 +130,9 @@ impl Lineage {
             }
         }
         for (name, restore) in restores {
-            lineage.add_restore(&name, restore);
+            // Releases before 0.4.0 name no nodes.
+            let seals = !restore.nodes.is_empty();
+            lineage.add_restore(&name, restore, seals);
         }
         for at in 0..lineage.histories.len() {
             let predecessor = lineage.predecessor_of(&lineage.histories[at]);
@@ -240,12 +245,13 @@ impl Lineage {
             {
                 let (id, predecessor) = (id_of(cluster), name.to_owned());
                 let nodes = successor.nodes.clone();
-                self.add_restore(cluster, Restore { id, predecessor, at, is_fork: false, nodes });
+                let restore = Restore { id, predecessor, at, is_fork: false, nodes };
+                self.add_restore(cluster, restore, false);
             }
         }
     }
 
-    fn add_restore(&mut self, name: &str, restore: Restore) {
+    fn add_restore(&mut self, name: &str, restore: Restore, seals_predecessor: bool) {
         let history =
             self.entry(History { is_only_restored: true, ..History::named(name, restore.at) });
         if history.is_only_restored {
@@ -257,6 +263,7 @@ impl Lineage {
         let is_same = |it: &super::Origin| it.cluster == cluster_of(&restore.predecessor);
         if name.is_none() || predecessor.as_ref().is_some_and(is_same) {
             history.restore = Some(restore);
+            history.seals_predecessor = seals_predecessor;
         }
     }
 

@@ -443,6 +443,7 @@ fn warning(catalog: &Catalog, history: &History, successor: Option<&str>) -> Opt
         catalog.lineage.histories.iter().filter(|it| it.name != *name && !it.is_abandoned);
     let real = others.rfind(|it| !it.identity.is_empty && !it.shards.is_empty()).map(|it| &it.name);
     let is_new = catalog.lineage.get(name).is_none() && identity.predecessor.is_none();
+    let possible_successor = super::superseded::successor(catalog, name);
     Some(match (successor, real) {
         _ if identity.is_sealed => {
             "this cluster is sealed, and sells nothing: back up its successor instead".to_owned()
@@ -459,6 +460,12 @@ fn warning(catalog: &Catalog, history: &History, successor: Option<&str>) -> Opt
         (None, Some(real)) if is_new => format!(
             "this cluster does not continue cluster {real} in {location}, and is kept apart as {name}"
         ),
-        (None, _) => return None,
+        (None, _) => {
+            let other = possible_successor?;
+            format!(
+                "cluster {other} was restored from the backups of this one, and both may sell the same seats. Stop one \
+                 of them. If that one was a trial, run `rowctl backup abandon {location} {other}`"
+            )
+        }
     })
 }

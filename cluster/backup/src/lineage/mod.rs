@@ -25,6 +25,7 @@
 //! | The restore is repeated after the new cluster has lost all disks | A folder's script is refused, since that cluster's own sales would be dropped. An operator's own choice gets a warning |
 //! | The restore can't write its record | It fails before it changes a node. With `--read-only-location`, the nodes name the predecessor, which is kept |
 //! | A restored playground is backed up to the location | Its nodes say that it is a copy, so its predecessor stays current, and is not sealed |
+//! | Backups are moved without the records, or a release recorded a trial restore | Such a successor seals nothing, and backups warn |
 //! | A record is damaged | It is reported, and no history expires |
 //! | A release wrote the backups | Log positions and the records of take-overs tell the histories apart. Each is kept |
 //! | A release archived two histories in one folder | The segments are separated when they are listed, and none is pruned |

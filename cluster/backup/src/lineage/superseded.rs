@@ -1,7 +1,8 @@
 //! Seals a cluster in whose place another one was restored, and lifts that seal.
 //!
 //! Both need evidence from a reading of the location that has just succeeded:
-//! - A successor that is not abandoned seals. A restored playground or a rehearsal is no successor.
+//! - A successor that is not abandoned seals, if its restore has recorded that. Any other only keeps a seal in force. A
+//!   restored playground or a rehearsal is no successor.
 //! - Only the record that the successor is abandoned lifts the seal. A location that is emptied or damaged does not.
 
 use std::collections::BTreeSet;
@@ -12,10 +13,14 @@ use rowlock_cluster_admin as admin;
 use rowlock_location::Location;
 use rowlock_proto::v1;
 use tokio::time::timeout;
+use tonic::metadata::MetadataValue;
 
 use super::member::ANSWER_WAIT_MAX;
 use super::{History, cluster_of};
 use crate::catalog::Catalog;
+
+/// Nodes ignore a report without this metadata.
+const SEALS_KEY: &str = "rowlock-seals";
 
 /// What a location says about the seal of one cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -49,15 +54,19 @@ impl Reading {
         Self::of_any(catalog, &histories)
     }
 
-    fn of_any(catalog: &Catalog, histories: &[&History]) -> Self {
+    fn of_any<'a>(catalog: &'a Catalog, histories: &[&'a History]) -> Self {
         let lineage = &catalog.lineage;
-        let successor = histories.iter().find_map(|own| successors(catalog, own).pop());
+        let sealing = |own: &&'a History| {
+            successors(catalog, own).into_iter().rfind(|it| it.seals_predecessor)
+        };
+        let successor = histories.iter().find_map(sealing);
+        let has_successor = histories.iter().any(|own| !successors(catalog, own).is_empty());
 
         match successor {
             Some(_) if lineage.may_lack_abandoned => Self::default(),
             Some(successor) => Self { successor: Some(successor.name.clone()), ..Self::default() },
             // A record that can't be read may be that of another successor.
-            None if !lineage.problems.is_empty() => Self::default(),
+            None if has_successor || !lineage.problems.is_empty() => Self::default(),
             None => Self { successor: None, abandoned: lineage.abandoned.clone() },
         }
     }
@@ -99,7 +108,10 @@ async fn lift(addr: &str, read: impl Fn(&str) -> Reading) -> Option<()> {
 }
 
 async fn send(addr: &str, report: v1::SuccessorReport) -> Option<()> {
-    let sent = async { admin::backup(addr).await.ok()?.report_successor(report).await.ok() };
+    let mut request = tonic::Request::new(report);
+    request.metadata_mut().insert(SEALS_KEY, MetadataValue::from_static("1"));
+
+    let sent = async { admin::backup(addr).await.ok()?.report_successor(request).await.ok() };
     timeout(ANSWER_WAIT_MAX, sent).await.ok()?.map(drop)
 }
 

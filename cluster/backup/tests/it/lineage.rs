@@ -171,7 +171,7 @@ impl World {
                 predecessor,
                 at: self.tick(),
                 is_fork: false,
-                nodes: Vec::new(),
+                nodes: own.identity.nodes,
             };
             records::put(&self.location, &own.name, &record).await.unwrap();
         }
@@ -413,7 +413,8 @@ async fn predecessor_whose_restore_has_a_later_time_does_not_seal() {
     let third = world.restore(&second, "cc", true).await;
 
     let (id, at) = (world.history(&second).await.identity.id, world.tick());
-    let late = Restore { id, predecessor: "aa".to_owned(), at, is_fork: false, nodes: Vec::new() };
+    let nodes = vec!["node".to_owned()];
+    let late = Restore { id, predecessor: "aa".to_owned(), at, is_fork: false, nodes };
     records::put(&world.location, "bb", &late).await.unwrap();
     assert_eq!(world.reading(&third).await, Reading::default());
 }
@@ -649,4 +650,21 @@ async fn copy_with_the_newest_backup_neither_replaces_its_original_nor_casts_dou
         world.back_up(&mut real).await;
     }
     assert!(world.is_whole(&copy).await);
+}
+
+#[tokio::test]
+async fn successor_that_only_backups_or_an_earlier_release_tell_of_neither_seals_nor_lifts() {
+    let mut world = World::new(false);
+    let old = world.selling("aa").await;
+    world.restore(&old, "cc", true).await;
+    discard(&world.location, "cc").await.unwrap();
+
+    let mut trial = world.restore(&old, "bb", false).await;
+    world.back_up(&mut trial).await;
+    assert_eq!(world.reading(&old).await, Reading::default());
+
+    let (id, at) = (world.history(&trial).await.identity.id, world.tick());
+    let record = format!(r#"{{"id":"{id}","predecessor":"aa","at":"{at}","is_fork":false}}"#);
+    world.location.put(".lineage/restore-bb", record.into_bytes()).await.unwrap();
+    assert_eq!(world.reading(&old).await, Reading::default());
 }

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use rowlock_client::Client;
 use rowlock_client::types::ShardId;
+use rowlock_proto::v1;
 use rowlock_testing::until;
 use serde_json::json;
 
@@ -268,13 +269,19 @@ async fn p1_backup_from_under_a_seal_is_not_restored_after_that_is_undone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn stored_report_of_a_successor_does_not_seal() {
+async fn report_of_an_earlier_release_does_not_seal() {
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::bootstrap(dir.path(), "a");
 
     // Release 0.3.0 has left this file after a trial restore.
     fs::write(cluster.data.join("successors.json"), r#"{"/backups":"bbbb"}"#).unwrap();
     cluster.restart();
+    assert!(sells(&cluster).await);
+
+    // Its archiver repeats the report, also for a playground.
+    let report = v1::SuccessorReport { location: "/backups".to_owned(), successor: "bbbb".to_owned() };
+    let mut node = rowlock_cluster_admin::backup(&cluster.addr).await.unwrap();
+    node.report_successor(report).await.unwrap();
     assert!(sells(&cluster).await);
 }
 
@@ -296,11 +303,11 @@ async fn p1_restore_that_cannot_record_itself_needs_a_flag() {
     restored.notes("Keep the old cluster stopped");
     assert!(sells(&new).await);
 
-    // Its first backup in the location tells the old cluster after all.
+    // Its backups alone are no reason to stop a shop: they may have been moved without the record that abandons them.
     fs::remove_dir(blocked).unwrap();
     new.back_up();
     assert_eq!(new.histories("state"), ["replaced", "current"]);
     old.restart();
-    old.back_up();
-    assert!(!sells(&old).await);
+    old.run("backup create --add all").exits(0).notes("both may sell the same seats");
+    assert!(sells(&old).await);
 }
