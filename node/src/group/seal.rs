@@ -16,6 +16,8 @@
 //! - An API server was forgotten: it can read nothing to act on at the payment provider, and is no longer ready.
 //! - The node restarts: the file is read before any group runs. If it is damaged, the node does not start.
 //! - The node has lost the file: it counts as sealed from its handshake with a sealed peer, which precedes any election.
+//! - A node was away when a successor's seal was lifted: it does not pass on a stored seal until a report confirms it,
+//!   and asks for no leadership. If it has run all along, the peers that have lifted theirs don't follow it.
 //! - Two operators seal at once: a seal never goes back to draining, and another one never replaces it.
 //! - A report reaches a node with an operator's seal: it changes nothing, so no report can lift that seal.
 
@@ -53,6 +55,10 @@ pub struct Seal {
     pub current: Mutex<v1::Seal>,
     /// The report that has set `current`, likewise.
     successor: std::sync::Mutex<Option<v1::SuccessorReport>>,
+    /// True while `current` is a successor's seal from the disk that no report has repeated.
+    is_unconfirmed: AtomicBool,
+    /// True if the last change of `current` was a report that lifted it.
+    was_lifted: AtomicBool,
     /// Held for reading by each proposer that has an entry in flight.
     pub proposing: RwLock<()>,
     /// Peers that were sealed when they connected, while this node was not.
@@ -68,6 +74,7 @@ impl Seal {
             return Err(io::Error::other("the file is damaged"));
         }
         tracing::warn!("the cluster is sealed: this node proposes no commands");
+        self.is_unconfirmed.store(report_of(&seal).is_some(), Ordering::SeqCst);
         self.publish(&seal);
         *self.current.lock().await = seal;
         Ok(())
@@ -116,10 +123,12 @@ impl Seal {
         };
         // An archiver repeats its report every few seconds.
         if wanted == *current {
+            self.is_unconfirmed.store(false, Ordering::SeqCst);
             return Ok(());
         }
 
         self.store(data, &mut current, wanted)?;
+        self.was_lifted.store(successor.is_empty(), Ordering::SeqCst);
         // A peer that was followed may be gone when the seal is lifted, and would then keep this node sealed.
         self.change_sealed_peers(BTreeSet::clear);
         if successor.is_empty() {
@@ -145,6 +154,8 @@ impl Seal {
             wanted
         };
         self.publish(current);
+        self.is_unconfirmed.store(false, Ordering::SeqCst);
+        self.was_lifted.store(false, Ordering::SeqCst);
         Ok(())
     }
 
@@ -164,9 +175,9 @@ impl Seal {
         self.proposing.read().await
     }
 
-    /// Takes on the seal of a peer that connects.
+    /// Takes on the seal of a peer that connects, unless that may be the one which this node has lifted.
     pub fn follow_peer(&self, peer: NodeId) {
-        if self.own_stage() == Stage::Open {
+        if self.own_stage() == Stage::Open && !self.was_lifted.load(Ordering::SeqCst) {
             tracing::warn!(%peer, "a peer is sealed: this node proposes no commands either");
             self.change_sealed_peers(|peers| _ = peers.insert(peer));
         }
@@ -186,6 +197,11 @@ impl Seal {
     /// A seal that was taken on from a peer is not passed on, or two nodes could keep each other sealed.
     pub fn is_sealed_here(&self) -> bool {
         self.own_stage() == Stage::Sealed
+    }
+
+    /// Returns true if peers should take on this node's seal.
+    pub fn is_announced(&self) -> bool {
+        self.is_sealed_here() && !self.is_unconfirmed.load(Ordering::SeqCst)
     }
 
     pub fn stage(&self) -> Stage {

@@ -120,7 +120,9 @@ impl Rebalancer {
                     group.set_transferred_term(None);
                 }
                 let claim = claims.entry(shard).or_insert_with(|| Claim::new(first_due));
-                let is_due = claim.is_due(now, led_term.is_some(), health.has_alarm());
+                // A node that has missed the end of its seal would stop the shard.
+                let is_unfit = health.has_alarm() || health.seal.successor().is_some();
+                let is_due = claim.is_due(now, led_term.is_some(), is_unfit);
                 if is_due
                     && ready.is_none()
                     && group.transferred_term().is_none()

@@ -93,7 +93,7 @@ impl Witness {
     pub fn add_marks(&self, hello: &mut v1::Hello) {
         hello.mark = Some(self.own_mark());
         hello.remembered = self.remembered(NodeId(hello.to_node));
-        hello.sealed = self.seal.is_sealed_here();
+        hello.sealed = self.seal.is_announced();
     }
 
     /// Stops the store if a peer's message shows that it is incomplete, or that its history was overwritten.

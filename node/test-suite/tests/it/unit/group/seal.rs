@@ -139,3 +139,37 @@ async fn seal_is_confirmed_only_after_the_entry_in_flight() {
     drop(in_flight);
     assert_eq!(node.change(dir.path(), None).await.unwrap().stage(), Stage::Sealed);
 }
+
+#[tokio::test]
+async fn stored_seal_for_a_successor_is_passed_on_only_after_a_new_report() {
+    let (dir, node) = (tempfile::tempdir().unwrap(), Seal::default());
+    node.report_successor(dir.path(), report("a", "new")).await.unwrap();
+    assert!(node.is_announced());
+
+    let restarted = Seal::default();
+    restarted.load(dir.path()).await.unwrap();
+    assert!(restarted.is_set() && !restarted.is_announced());
+    restarted.report_successor(dir.path(), report("a", "new")).await.unwrap();
+    assert!(restarted.is_announced());
+}
+
+#[tokio::test]
+async fn stored_seal_of_an_operator_is_passed_on() {
+    let dir = tempfile::tempdir().unwrap();
+    Seal::default().change(dir.path(), seal(1, Stage::Sealed)).await.unwrap();
+
+    let restarted = Seal::default();
+    restarted.load(dir.path()).await.unwrap();
+    assert!(restarted.is_announced());
+}
+
+#[tokio::test]
+async fn node_whose_seal_was_lifted_does_not_follow_a_peer_that_missed_that() {
+    let (dir, node) = (tempfile::tempdir().unwrap(), Seal::default());
+    for successor in ["new", ""] {
+        node.report_successor(dir.path(), report("a", successor)).await.unwrap();
+    }
+
+    node.follow_peer(NodeId(3));
+    assert!(!node.is_set());
+}
