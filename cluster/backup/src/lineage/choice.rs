@@ -279,8 +279,11 @@ impl Catalog {
     ) -> Option<String> {
         let (chosen, prefix) =
             (self.lineage.get(name)?, from_cluster.unwrap_or_default().to_ascii_lowercase());
-        let others =
-            self.lineage.histories.iter().filter(|it| it.name != name && it.starts_with(&prefix) && !it.yields_to(chosen));
+        let others = self
+            .lineage
+            .histories
+            .iter()
+            .filter(|it| it.name != name && it.starts_with(&prefix) && !it.yields_to(chosen));
         let reasons =
             others.filter(|it| at.is_none_or(|at| it.began() <= at)).filter_map(|other| {
                 let is_successor =

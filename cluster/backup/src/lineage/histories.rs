@@ -306,7 +306,10 @@ impl Lineage {
         &'a self,
         name: &'a str,
     ) -> impl Iterator<Item = (&'a History, &'a History)> {
-        let others = self.histories.iter().filter(move |it| it.name != name && !it.is_abandoned && !it.is_copy());
+        let others = self
+            .histories
+            .iter()
+            .filter(move |it| it.name != name && !it.is_abandoned && !it.is_copy());
         others.filter_map(move |it| {
             Some((it, self.ancestry(it).find(|link| link.predecessor.as_deref() == Some(name))?))
         })

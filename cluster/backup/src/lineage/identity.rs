@@ -31,6 +31,9 @@ pub struct Identity {
     /// The last `rowctl node accept-loss` before the history began.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accepted_loss: Option<Timestamp>,
+    /// The longest interval that its log was archived at, in seconds, if that is more than one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub archive_interval_s: Option<u64>,
 }
 
 /// The state that a cluster was restored from, as its nodes remember it.
@@ -65,6 +68,7 @@ impl Identity {
         }
         self.is_empty &= later.is_empty;
         self.events = self.events.max(later.events);
+        self.archive_interval_s = self.archive_interval_s.max(later.archive_interval_s);
         if !later.nodes.is_empty() {
             (self.nodes, self.is_sealed) = (later.nodes.clone(), later.is_sealed);
         }

@@ -320,6 +320,12 @@ impl Member {
         self.identity.borrow().clone()
     }
 
+    /// Has the next review record the archiver's interval, so that a restore watches the archive for long enough.
+    pub fn set_archive_interval(&self, interval: Duration) {
+        self.identity.borrow_mut().archive_interval_s =
+            Some(interval.as_secs()).filter(|&it| it > 1);
+    }
+
     /// Returns the reason why this may be the wrong cluster to save.
     pub fn warning(&self) -> Option<&str> {
         self.warning.as_deref()

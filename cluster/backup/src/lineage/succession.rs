@@ -26,8 +26,12 @@ use crate::{Manifest, time};
 
 /// An archive whose end is older is not watched. It allows for a clock that is wrong.
 const RECENT: SignedDuration = SignedDuration::from_mins(5);
-/// More than two intervals of an archiver.
+/// More than two intervals of an archiver with the default settings.
 const GROWTH_WAIT: Duration = Duration::from_millis(2_500);
+/// The limit of `rowctl backup archive --every`.
+const INTERVAL_MAX_S: u64 = 120;
+/// A slower archiver that is this late has stopped.
+const LATE: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(250);
 const CONNECT_WAIT_MAX: Duration = Duration::from_secs(1);
 
@@ -202,7 +206,8 @@ async fn answers(
         let stores = Stores::of(store.map(|it| (status.node, it.incarnation)));
         let is_own = hex::encode(&status.cluster) == cluster_of(&history.name)
             && history.identity.stores.matches(&stores) != Some(false);
-        let is_sealed = member::is_sealed([&status]) || (has_ended && status.alarms.iter().any(|it| it.kind == "superseded"));
+        let is_sealed = member::is_sealed([&status])
+            || (has_ended && status.alarms.iter().any(|it| it.kind == "superseded"));
         (is_own && !is_sealed).then(|| format!("its node at {addr} answers"))
     };
     let is_reused =
@@ -211,13 +216,31 @@ async fn answers(
     join_all(asked).await.into_iter().flatten().next()
 }
 
+/// Returns how long to watch an archive whose end is `age` old.
+fn growth_wait(interval_s: Option<u64>, age: SignedDuration) -> Duration {
+    let two_intervals = Duration::from_secs(2 * interval_s.unwrap_or(0).min(INTERVAL_MAX_S));
+    let is_late = age.is_positive() && age.unsigned_abs() > two_intervals + LATE;
+    if is_late { GROWTH_WAIT } else { GROWTH_WAIT.max(two_intervals) }
+}
+
 pub async fn grows(catalog: &Catalog, history: &History) -> Option<String> {
     // In a shared folder, `covered` is that of the later history.
     let own =
         catalog.archives.get(&history.name).filter(|_| catalog.sharing(&history.name).is_empty());
     let before = own?.end_ms();
-    let is_recent = Timestamp::now().duration_since(time::from_ms(before)) < RECENT;
-    let deadline = Instant::now() + GROWTH_WAIT;
+    let age = Timestamp::now().duration_since(time::from_ms(before));
+    let is_recent = age < RECENT;
+
+    let wait = growth_wait(history.identity.archive_interval_s, age);
+    if wait > GROWTH_WAIT {
+        tracing::warn!(
+            "watching the log archive of cluster {} for up to {} s, to see whether it still runs",
+            history.name,
+            wait.as_secs()
+        );
+    }
+
+    let deadline = Instant::now() + wait;
     while is_recent && Instant::now() < deadline {
         sleep(POLL).await;
         if Archive::covered_only(&catalog.location, &history.name).await.ok()?.end_ms() > before {

@@ -190,6 +190,8 @@ impl Archiver {
 
     /// Archives until it is dropped. Returns only if it must not go on.
     pub async fn follow(&self, every: Duration) -> anyhow::Result<()> {
+        self.member.set_archive_interval(every);
+
         let reporting = async {
             // The time in the archive of an idle cluster is old, and a new one has none. Both would raise an alarm.
             let (found_ms, began) = (self.covered_ms.get(), Instant::now());

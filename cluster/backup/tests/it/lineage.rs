@@ -100,6 +100,7 @@ impl World {
             is_sealed: cluster.is_sealed,
             events: Some(cluster.revision % REVISIONS_SKIPPED),
             accepted_loss: None,
+            archive_interval_s: None,
         };
         let shards = vec![Some((cluster.index, cluster.revision))];
         Observed { cluster: cluster.id.clone(), identity, shards, diverged_from: Vec::new() }
@@ -667,4 +668,22 @@ async fn successor_that_only_backups_or_an_earlier_release_tell_of_neither_seals
     let record = format!(r#"{{"id":"{id}","predecessor":"aa","at":"{at}","is_fork":false}}"#);
     world.location.put(".lineage/restore-bb", record.into_bytes()).await.unwrap();
     assert_eq!(world.reading(&old).await, Reading::default());
+}
+
+#[tokio::test]
+async fn archive_of_a_slow_archiver_is_watched_for_longer() {
+    let mut world = World { now_ms: to_ms(Timestamp::now()), ..World::new(false) };
+    let mut old = world.selling("aa").await;
+    let slow = Identity { archive_interval_s: Some(10), ..world.history(&old).await.identity };
+    records::put(&world.location, "aa", &slow).await.unwrap();
+    let catalog = world.catalog().await;
+
+    // The wait is what is tested: an archiver with the default interval is given up after 2.5 s.
+    let write_late = Box::pin(async {
+        tokio::time::sleep(std::time::Duration::from_secs(3)).await;
+        world.archive(&mut old).await;
+    });
+    let watch = Box::pin(succession::grows(&catalog, &catalog.lineage.histories[0]));
+    let (sign, ()) = tokio::join!(watch, write_late);
+    assert!(sign.is_some());
 }

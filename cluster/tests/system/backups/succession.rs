@@ -279,7 +279,8 @@ async fn report_of_an_earlier_release_does_not_seal() {
     assert!(sells(&cluster).await);
 
     // Its archiver repeats the report, also for a playground.
-    let report = v1::SuccessorReport { location: "/backups".to_owned(), successor: "bbbb".to_owned() };
+    let report =
+        v1::SuccessorReport { location: "/backups".to_owned(), successor: "bbbb".to_owned() };
     let mut node = rowlock_cluster_admin::backup(&cluster.addr).await.unwrap();
     node.report_successor(report).await.unwrap();
     assert!(sells(&cluster).await);
