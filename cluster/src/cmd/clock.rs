@@ -27,13 +27,21 @@ enum Action {
     Accept {
         /// Such as 2026-12-21T20:15Z. It may be up to five minutes off.
         time: String,
+        /// Do not ask for confirmation. Required without a terminal.
+        #[arg(long, short)]
+        yes: bool,
     },
 }
 
 pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {
     let time = match &args.action {
         None => None,
-        Some(Action::Accept { time }) => Some(parse(time)?),
+        Some(Action::Accept { time, yes }) => {
+            let unix_us = parse(time)?;
+            let warning = format!("the sales and holds that end before {time} end for good");
+            context.reporter.confirm(&warning, "Accept the time?", *yes)?;
+            Some(unix_us)
+        }
     };
     let nodes = clock::read(context, time).await?;
     output.show(&nodes, |nodes| text(nodes))?;

@@ -165,7 +165,9 @@ async fn operators_are_logged_until_their_certificate_is_revoked() {
     let mallory =
         |certs| Rowctl::at(&cluster.dir, &place.grpc).with_certificate(certs, "operator-mallory");
     let operator = mallory("playground/certs");
-    operator.run(&format!("clock accept {}", jiff::Timestamp::now())).exits(0);
+    let accept = format!("clock accept {}", jiff::Timestamp::now());
+    operator.run(&accept).exits(1).notes("add --yes");
+    operator.run(&format!("{accept} --yes")).exits(0);
     place.logged(&["audit", "operator/mallory", "Cluster/AcceptTime", "unix_us", "done"]);
     operator.run("workload hotseats --clients 2 --seconds 1").exits(0);
     place.logged(&["audit", "operator/mallory", "CreateEvent", "HoldSeats"]);

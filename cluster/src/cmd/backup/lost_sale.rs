@@ -54,6 +54,9 @@ enum Action {
         /// Text to keep with them, without personal data.
         #[arg(long, value_name = "TEXT")]
         note: Option<String>,
+        /// With --all: do not ask for confirmation. Required without a terminal.
+        #[arg(long, short)]
+        yes: bool,
     },
     /// Undo `resolve`.
     Reopen {
@@ -81,7 +84,12 @@ pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Resu
         Action::List { all: false } => list.select(&[])?,
         Action::Search { since } => list.search(*since).await?.select(&[])?,
         Action::Refund { sales, yes } => list.select(&sales.names)?.refund(context, *yes).await?,
-        Action::Resolve { sales, note } => {
+        Action::Resolve { sales, note, yes } => {
+            if sales.all {
+                let warning = "all open charges are kept without a refund, and their holds are released for good";
+                context.reporter.confirm(warning, "Resolve them all?", *yes)?;
+            }
+
             let note = note.as_deref().unwrap_or_default();
             list.select(&sales.names)?.decide(LostSaleState::Resolved, note).await?
         }

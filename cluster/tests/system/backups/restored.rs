@@ -88,6 +88,7 @@ async fn restored_playground_refuses_refunded_tickets_repeats_no_number_and_audi
     let listed = new.run("lost-sale list --output json").json();
     assert_eq!([&listed["sales"][0]["event"], &listed["sales"][1]["event"]], [&json!(event); 2]);
     new.run(&format!("lost-sale refund {payment} pi_unknown")).exits(2).notes("pi_unknown");
+    new.run("lost-sale resolve --all").exits(1).notes("add --yes");
     new.run(&format!("lost-sale resolve {other} --note rebooked")).exits(0);
     assert_eq!(shop.get(&format!("/bookings/{other}"), &anna).await["status"], "CANCELLED");
     new.run(&format!("lost-sale refund {other}")).exits(1).notes("reopen");
