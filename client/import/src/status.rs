@@ -26,6 +26,8 @@ const CALLED_OFF: &str = "cancelled|canceled|cancellation|postponed|calledoff|ab
 /// Words in place of the opponent of a team that has no game.
 const BYE: &str =
     "bye|byeweek|nogame|spielfrei|freilos|exempt|descansa|descanso|riposo|riposa|folga|vrij|pauza";
+/// Words of [`BYE`] that titles have too, as `Bye Bye Birdie` and `Vrij Nederland` do. They count only at the end.
+const EVERYDAY_WORDS: &str = "bye|vrij";
 /// Further words that set a line apart. Names and titles may have them too, so they count only in unread columns.
 const EXCEPTIONS: &str = "refund|void|unpaid|declined|rejected|blocked|killed|removed|transferred|notforsale|unavailable|\
     donation|merchandise|addon|parking|fee|shipping|giftcard|gesperrt|spende|gebühr|versand";
@@ -33,6 +35,10 @@ const EXCEPTIONS: &str = "refund|void|unpaid|declined|rejected|blocked|killed|re
 /// Every cell of a table may be looked up in these.
 static CALLED_OFF_WORDS: LazyLock<BTreeSet<&str>> =
     LazyLock::new(|| CALLED_OFF.split('|').collect());
+static NO_EVENT_WORDS: LazyLock<BTreeSet<&str>> = LazyLock::new(|| {
+    let byes = BYE.split('|').filter(|it| !is_among(EVERYDAY_WORDS, it));
+    CALLED_OFF.split('|').chain(byes).collect()
+});
 static EXCEPTION_WORDS: LazyLock<BTreeSet<&str>> =
     LazyLock::new(|| [CALLED_OFF, EXCEPTIONS].iter().flat_map(|it| it.split('|')).collect());
 
@@ -47,8 +53,14 @@ pub(crate) fn is_no_event(text: &str) -> bool {
     CALLED_OFF_WORDS.contains(word.as_str()) || is_among(BYE, &word)
 }
 
+/// True if a word of `text` says that an event is called off or that a team has a bye.
 pub(crate) fn mentions_calling_off(text: &str) -> bool {
-    has_word(text, &CALLED_OFF_WORDS)
+    let ends_in_bye = || {
+        let mut words = text.split_whitespace().rev().map(plain);
+        let (last, before) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
+        before != last && (is_among(BYE, &last) || is_among(BYE, &format!("{before}{last}")))
+    };
+    has_word(text, &NO_EVENT_WORDS) || ends_in_bye()
 }
 
 /// True if `text` has a word that sets its line apart from the others.

@@ -254,6 +254,10 @@ fn called_off_game_or_bye_is_refused_in_any_cell() {
         ("CANCELLED: Hamlet", false, false),
         ("Owls vs Bye", false, false),
         ("Hamlet is postponed", true, true),
+        ("SV Nord spielfrei", true, true),
+        ("Spielfrei SV Nord", true, true),
+        ("Owls BYE", true, true),
+        ("Owls bye week", true, true),
         ("Bye-Bye Birdie", true, false),
     ] {
         let text = format!("Date,Time,Name,Price\n2027-05-01,19:30,{name},20\n");
