@@ -9,7 +9,7 @@ use std::cmp::Reverse;
 use rowlock_proto::seat_map::{Row, Seat, SeatMap, Shape, flag};
 
 /// A gap is an aisle if it is wider than this many quarters of the row's median gap between seats.
-const AISLE_FOURTHS: u64 = 7;
+pub(super) const AISLE_FOURTHS: u64 = 7;
 
 /// A segment of adjacent seats in one row.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,16 +50,21 @@ pub fn best_rows(map: &SeatMap, most: usize) -> Vec<BestRow> {
 
 /// Describes the map's longest row seat by seat, as `Stalls, row A: 1 2 3 | 4 5`. A bar marks an aisle.
 pub fn longest_row(map: &SeatMap) -> Option<String> {
-    let rows = map.sections.iter().flat_map(|it| it.rows.iter().map(move |row| (&it.name, row)));
-    let (section, row) = rows.min_by_key(|(_, row)| Reverse(row.seats.len()))?;
+    let rows = map.sections.iter().flat_map(|section| {
+        section.rows.chunk_by(|a, b| a.label == b.label).map(move |pieces| (&section.name, pieces))
+    });
+    let seats = |pieces: &[Row]| pieces.iter().map(|piece| piece.seats.len()).sum::<usize>();
+    let (section, pieces) = rows.min_by_key(|(_, pieces)| Reverse(seats(pieces)))?;
 
-    let is_aisle = aisles(row);
-    let blocks = row.seats.chunk_by(|a, b| !is_aisle(a, b));
+    let blocks = pieces.iter().flat_map(|piece| {
+        let is_aisle = aisles(piece);
+        piece.seats.chunk_by(move |a, b| !is_aisle(a, b))
+    });
     let labels =
         |block: &[Seat]| Vec::from_iter(block.iter().map(|it| it.label.as_str())).join(" ");
     Some(format!(
         "{section}, row {}: {}",
-        row.label,
+        pieces.first()?.label,
         Vec::from_iter(blocks.map(labels)).join(" | ")
     ))
 }
@@ -106,7 +111,7 @@ fn row_segments(row: &Row) -> impl Iterator<Item = &[Seat]> {
     })
 }
 
-fn distance_mm(seat: &Seat, (x, y): (i32, i32)) -> u64 {
+pub(super) fn distance_mm(seat: &Seat, (x, y): (i32, i32)) -> u64 {
     let square = |a: i32, b: i32| u64::from(a.abs_diff(b)).pow(2);
     square(seat.x_mm, x).saturating_add(square(seat.y_mm, y)).isqrt()
 }

@@ -7,7 +7,8 @@
 //! Invariants:
 //! - A plan is either accepted or refused as a whole. A refusal lists every problem ([`PlanErrors`]). Anything that is
 //!   ignored in an accepted plan is reported in [`Plan::notes`].
-//! - Seats follow each other in a row as they do in the hall, whatever their order in the text.
+//! - Seats follow each other in a row as they do in the hall, whatever their order in the text. A row comes in
+//!   several pieces with one label if the inventory would otherwise miss its aisles.
 //! - The same text gives the same map on every machine: positions become integer millimetres once,
 //!   in `to_mm`, and all geometry after that is in integers.
 
@@ -24,6 +25,7 @@ pub mod season;
 pub mod table;
 pub mod text;
 
+mod aisles;
 mod best;
 mod cell;
 mod errors;

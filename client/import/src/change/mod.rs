@@ -17,7 +17,7 @@ use rowlock_proto::seat_map::{Area, Row, Seat, SeatMap, Section, Shape};
 pub use self::dates::DateComparison;
 pub use self::renames::Renames;
 use self::renames::{Label, Match};
-use crate::PlanErrors;
+use crate::{PlanErrors, aisles};
 
 /// Editors and file formats round positions by less.
 const MOVED_MM_MIN: u32 = 100;
@@ -78,6 +78,7 @@ impl PlanChange {
         let mut change = Self { map, ..Self::default() };
         change.keep_seats(&old, &new, &seats);
         change.add_seats(&new, &seats);
+        change.keep_aisles(&new, &seats);
         change.map.check().map_err(invalid)?;
         Ok(change)
     }
@@ -94,8 +95,12 @@ impl PlanChange {
         let mut previous: Option<(usize, Option<usize>)> = None;
         for (index, (was, found)) in (0..).zip(old.iter().zip(matches)) {
             let continues = previous.is_some_and(|(row_number, to)| {
-                row_number == was.row_number
-                    && to.zip(found.to).is_none_or(|(one, other)| are_neighbours(new, one, other))
+                let pair = to.zip(found.to);
+                if row_number == was.row_number {
+                    pair.is_none_or(|(one, other)| are_neighbours(new, one, other))
+                } else {
+                    pair.is_some_and(|(one, other)| are_side_by_side(new, one, other))
+                }
             });
             previous = Some((was.row_number, found.to));
             if let Some(now) = found.to.map(|to| &new[to]) {
@@ -128,12 +133,28 @@ impl PlanChange {
         let mut previous = matches.last().and_then(|it| it.to);
         for at in unmatched(new.len(), matches) {
             // The inventory finds aisles by a row's usual gap, which a few added seats don't show.
-            let continues = previous.is_some_and(|before| {
-                are_neighbours(new, before, at) && !new[before.max(at)].follows_aisle
-            });
+            let continues = previous.is_some_and(|before| are_side_by_side(new, before, at));
             self.push(&new[at], continues);
             self.added.end += 1;
             previous = Some(at);
+        }
+    }
+
+    /// Splits the rows that have too few of their seats to show the aisles of the edited plan.
+    fn keep_aisles(&mut self, new: &[Listed<'_>], matches: &[Match<'_>]) {
+        let follows_gap = |index: usize| {
+            let to = |index: usize| matches.get(index)?.to;
+            to(index - 1)
+                .zip(to(index))
+                .is_some_and(|(one, other)| !are_side_by_side(new, one, other))
+        };
+        let mut first = 0;
+        for section in &mut self.map.sections {
+            for row in std::mem::take(&mut section.rows) {
+                let apart = Vec::from_iter((first + 1..first + row.seats.len()).map(follows_gap));
+                first += row.seats.len();
+                section.rows.extend(aisles::split(row, &apart));
+            }
         }
     }
 
@@ -224,6 +245,10 @@ fn area_labels(map: &SeatMap) -> Vec<Label<'_>> {
 
 fn are_neighbours(seats: &[Listed<'_>], one: usize, other: usize) -> bool {
     one.abs_diff(other) == 1 && seats[one].row_number == seats[other].row_number
+}
+
+fn are_side_by_side(seats: &[Listed<'_>], one: usize, other: usize) -> bool {
+    are_neighbours(seats, one, other) && !seats[one.max(other)].follows_aisle
 }
 
 fn median(values: impl Iterator<Item = i32>) -> i32 {

@@ -9,6 +9,7 @@ use super::line::{LabelMode, Place};
 use super::mapping::Columns;
 use super::seats::{Gap, ListRow, ListSection};
 use crate::PlanErrors;
+use crate::aisles::TELLING_SEATS_MIN;
 use crate::geometry::{self, Point, rearrange};
 use crate::numbering::{self, Key, Verdict};
 use crate::table::list;
@@ -141,6 +142,20 @@ fn numbered_gaps(row: &ListRow) -> BTreeSet<u64> {
     row.gaps.iter().filter_map(|gap| gap.number).filter(is_between).collect()
 }
 
+/// Returns the difference between the numbers of neighbours. Halls count in ones or twos, and a few in tens. Any other
+/// step is a leap, however many of them a row has.
+fn usual_step(keys: &[Key<'_>]) -> u64 {
+    let mut steps = Vec::from_iter(keys.windows(2).filter_map(|two| two[0].distance(two[1])));
+    let is_in_tens = keys.iter().all(|key| key.number().is_some_and(|it| it.is_multiple_of(10)));
+    if is_in_tens && keys.len() >= TELLING_SEATS_MIN && steps.contains(&10) {
+        return 10;
+    }
+
+    steps.retain(|step| (1..=2).contains(step));
+    steps.sort_unstable();
+    steps.get(steps.len().saturating_sub(1) / 2).copied().unwrap_or(1)
+}
+
 impl Ordering {
     fn follow_positions(&mut self, section: &mut ListSection) {
         for row in &mut section.rows {
@@ -204,9 +219,7 @@ impl Ordering {
         }
 
         let keys = seat_keys(row);
-        let mut steps = Vec::from_iter(keys.windows(2).filter_map(|two| two[0].distance(two[1])));
-        steps.sort_unstable();
-        let usual_step = steps.get(steps.len().saturating_sub(1) / 2).map_or(1, |&it| it.max(1));
+        let usual_step = usual_step(&keys);
         for (at, two) in (1..).zip(keys.windows(2)) {
             let Some((step, (a, b))) =
                 two[0].distance(two[1]).zip(two[0].number().zip(two[1].number()))

@@ -1,6 +1,6 @@
 //! Groups the parsed lines of a list by section and row, and then computes the seats' positions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rowlock_proto::seat_map::{
     CATEGORIES_MAX, Category, Row, SEATS_MAX, Seat, SeatMap, Section, Shape,
@@ -10,6 +10,7 @@ use super::line::{Entry, LabelMode, Place, Spellings};
 use super::mapping::Columns;
 use super::order;
 use super::standing::Standing;
+use crate::aisles::{self, TELLING_SEATS_MIN};
 use crate::pretix::colour;
 use crate::table::Table;
 use crate::{PlanErrors, fit_map_to_contents, labels, layout};
@@ -33,6 +34,7 @@ pub(super) struct SeatList {
     seats: usize,
     /// True if the list has no positions and no grid columns, which would leave the gaps by themselves.
     needs_gaps: bool,
+    has_positions: bool,
     /// The gaps by section and row. A gap may be listed before its row's first seat.
     gaps: BTreeMap<(String, String), Vec<Gap>>,
     gap_count: usize,
@@ -85,6 +87,7 @@ impl SeatList {
             section_spellings: spellings(columns.section),
             category_spellings: spellings(columns.category.unwrap_or(columns.section)),
             needs_gaps: columns.position.is_none() && columns.grid_column.is_none(),
+            has_positions: columns.position.is_some(),
             ..Self::default()
         }
     }
@@ -218,9 +221,14 @@ impl SeatList {
                 .collect(),
             ..SeatMap::default()
         };
+        let list_step = grids.iter().filter_map(Grid::column_step).min().unwrap_or(1);
         for ((section, grid), placement) in self.sections.into_iter().zip(grids).zip(placements) {
-            let rows = grid.position_rows(section.rows, &placement);
+            let step = if self.needs_gaps { 1 } else { grid.column_step().unwrap_or(list_step) };
+            let rows = grid.position_rows(section.rows, &placement, step);
             map.sections.push(Section { name: section.name, rows });
+        }
+        if self.has_positions {
+            aisles::split_by_positions(&mut map);
         }
         self.standing.add_to_map(&mut map)?;
         let mut errors = PlanErrors::default();
@@ -285,8 +293,24 @@ impl Grid {
         Self { extent, places }
     }
 
+    /// Returns how many columns apart neighbours are, if a row is long enough to tell. Staggered rows use every second.
+    fn column_step(&self) -> Option<u32> {
+        let shortest = |places: &Vec<(u32, u32)>| {
+            let columns = Vec::from_iter(BTreeSet::from_iter(places.iter().map(|it| it.0)));
+            columns.windows(2).map(|two| two[1] - two[0]).min()
+        };
+        let is_telling = self.places.iter().any(|row| row.len() >= TELLING_SEATS_MIN);
+        self.places.iter().filter_map(shortest).min().filter(|_| is_telling)
+    }
+
     /// Returns the rows sorted from front to back, with the seats of each sorted by grid column and given coordinates.
-    fn position_rows(self, rows: Vec<ListRow>, placement: &layout::Placement) -> Vec<Row> {
+    /// Neighbours are at most `step` places apart.
+    fn position_rows(
+        self,
+        rows: Vec<ListRow>,
+        placement: &layout::Placement,
+        step: u32,
+    ) -> Vec<Row> {
         let mut placed: Vec<_> = rows
             .into_iter()
             .zip(self.places)
@@ -295,6 +319,10 @@ impl Grid {
                 // A row at the side of the hall runs down one column.
                 seats.sort_by_key(|(place, _)| *place);
                 let front = seats.iter().map(|((_, row), _)| *row).min();
+                let apart = Vec::from_iter(seats.windows(2).map(|two| {
+                    let (a, b) = (two[0].0, two[1].0);
+                    a.0.abs_diff(b.0).max(a.1.abs_diff(b.1)) > step
+                }));
                 let seats = seats.into_iter().map(|((column, grid_row), seat)| {
                     let (x_mm, y_mm) = match seat.place {
                         Place::Mm { x, y } => (x, y),
@@ -308,10 +336,11 @@ impl Grid {
                         flags: seat.flags,
                     }
                 });
-                (front, Row { label: row.label, shape: Shape::Line, seats: seats.collect() })
+                let row = Row { label: row.label, shape: Shape::Line, seats: seats.collect() };
+                (front, aisles::split(row, &apart))
             })
             .collect();
         placed.sort_by_key(|(front, _)| *front);
-        placed.into_iter().map(|(_, row)| row).collect()
+        placed.into_iter().flat_map(|(_, pieces)| pieces).collect()
     }
 }

@@ -9,7 +9,7 @@ use serde::Serialize;
 use sha2::{Digest, Sha256};
 
 use super::super::companion::{Companion, Units, has_fractional_size, of_map};
-use super::super::{PlanErrors, to_mm};
+use super::super::{PlanErrors, aisles, to_mm};
 use super::{UNIT_WHOLE_MM, focus, parse_with};
 
 /// Number of bytes of a seat's hash that form its GUID.
@@ -119,9 +119,10 @@ pub fn export(name: &str, map: &SeatMap) -> Result<Export, PlanErrors> {
     let companion = of_map(map).map_err(wrong)?;
     let again = parse_with(&plan, Some(&Companion::parse(&companion)?))?.map;
 
-    // A stored map may have seats out of order, which reading puts right.
+    // A stored map may have seats out of order or aisles that the inventory misses, which reading puts right.
     let mut expected = map.clone();
     super::sort_seats(&mut expected);
+    aisles::split_by_positions(&mut expected);
     if again != expected {
         return Err(PlanErrors::one("", round_trip_error(&expected, &again)));
     }

@@ -31,7 +31,7 @@ use serde_ignored::Path;
 use super::companion::Companion;
 use super::units::{UNIT_MM, UNIT_WHOLE_MM};
 use super::{
-    Plan, PlanErrors, StatedSize, check_length, fit_map_to_contents, focus as seats_focus,
+    Plan, PlanErrors, StatedSize, aisles, check_length, fit_map_to_contents, focus as seats_focus,
     geometry, labels, to_mm,
 };
 use describe::Described;
@@ -187,6 +187,7 @@ impl Reading {
             self.notes.push(what.to_owned());
         }
         let sorted = sort_seats(&mut self.map);
+        aisles::split_by_positions(&mut self.map);
         if sorted > 0 {
             self.notes
                 .push(format!("{sorted} row(s) were put into the order of their seats' positions"));

@@ -6,7 +6,9 @@ use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use rowlock_proto::seat_map::{Row, SeatMap};
 
+use crate::change::{PlanChange, Renames};
 use crate::csv::{ColumnMapping, parse_text, parse_verbatim};
+use crate::pretix;
 
 /// Returns the labels of each run of neighbours in a row.
 fn blocks(row: &Row) -> Vec<Vec<&str>> {
@@ -24,7 +26,13 @@ fn seats_of(seats: &str) -> Result<String, String> {
     };
     let lines = String::from_iter(seats.split(' ').map(line));
     let map = read(&format!("section,row,seat,kind\n{lines}"))?;
-    Ok(Vec::from_iter(blocks(&map.sections[0].rows[0]).iter().map(|it| it.join(" "))).join(" | "))
+    Ok(row_a(&map))
+}
+
+/// Returns the seats of the first section's row A as `1 2 | 3 4`.
+fn row_a(map: &SeatMap) -> String {
+    let pieces = map.sections[0].rows.iter().filter(|row| row.label == "A");
+    Vec::from_iter(pieces.flat_map(blocks).map(|it| it.join(" "))).join(" | ")
 }
 
 fn rows_of(rows: &str) -> Result<String, String> {
@@ -74,6 +82,86 @@ fn seats_that_were_sorted_by_something_else_get_their_true_neighbours() {
     ] {
         assert_eq!(seats_of(listed).as_deref(), Ok(expected), "{listed}");
     }
+}
+
+/// Rows in which half of the gaps or more are aisles.
+const SPARSE_ROWS: [&str; 6] =
+    ["1 | 12", "1 2 | 12", "1 | 11 12", "1 | 6 | 12", "1 2 | 11 12 | 21", "1 2 3 | 20 | 40 | 60"];
+
+fn numbers(row: &str) -> impl Iterator<Item = u32> {
+    row.split(' ').filter_map(|it| it.parse().ok())
+}
+
+/// Returns a list in which each seat's number is its place in the row.
+fn list_with(columns: &str, seats: &[(&str, &str, &str)]) -> String {
+    let lines = seats.iter().flat_map(|&(section, row, seats)| {
+        numbers(seats).map(move |seat| match columns {
+            "x,y" => {
+                format!("{section},{row},{seat},{},{}\n", seat * 550, u32::from(row != "A") * 900)
+            }
+            "grid-column" => format!("{section},{row},{seat},{seat}\n"),
+            _ => format!("{section},{row},{seat},seat\n"),
+        })
+    });
+    format!("section,row,seat,{columns}\n{}", String::from_iter(lines))
+}
+
+#[test]
+fn distant_seats_of_a_sparse_row_are_no_neighbours() {
+    for columns in ["kind", "grid-column", "x,y"] {
+        for row in SPARSE_ROWS {
+            let (side, centre) = (("Side", "A", row), ("Centre", "B", "2 3 4 5 6 7 8 9 10 11"));
+            for seats in [&[side][..], &[side, centre]] {
+                let map = read(&list_with(columns, seats)).unwrap();
+                assert_eq!(row_a(&map), row, "{columns}");
+            }
+            let map = read(&list_with(columns, &[side])).unwrap();
+            assert_eq!(crate::longest_row(&map), Some(format!("Side, row A: {row}")));
+        }
+    }
+    for seats in ["1 * 2", "1 2 * 3", "1 * 2 3 * 4", "1 * 2 * 3 * 4", "1 3", "10 20 30 40"] {
+        assert_eq!(seats_of(seats), Ok(seats.replace('*', "|")));
+    }
+}
+
+#[test]
+fn wide_seats_and_staggered_grids_keep_their_neighbours() {
+    for columns in ["grid-column", "x,y"] {
+        let seats = [("Sofas", "A", "1 3 5 7"), ("Stalls", "B", "1 2 3 4 5 6 7 8")];
+        assert_eq!(row_a(&read(&list_with(columns, &seats)).unwrap()), "1 3 5 7", "{columns}");
+
+        // Beside close seats of its own section, the same distance is a gap.
+        let seats = [("Stalls", "A", "1 3"), ("Stalls", "B", "1 2 3 4 5 6 7 8")];
+        assert_eq!(row_a(&read(&list_with(columns, &seats)).unwrap()), "1 | 3", "{columns}");
+    }
+}
+
+#[test]
+fn sparse_row_keeps_its_aisles_in_pretix_plans_and_changes() {
+    for row in SPARSE_ROWS {
+        let map = read(&list_with("x,y", &[("Side", "A", row)])).unwrap();
+        let mut whole = map.clone();
+        let rows = &mut whole.sections[0].rows;
+        let rest = Vec::from_iter(rows.drain(1..).flat_map(|piece| piece.seats));
+        rows[0].seats.extend(rest);
+
+        for current in [&map, &whole] {
+            let plan = pretix::export("Hall", current).unwrap().plan;
+            assert_eq!(row_a(&pretix::parse(&plan).unwrap()), row);
+            assert_eq!(PlanChange::between(current, &map, &Renames::default()).unwrap().map, map);
+        }
+    }
+}
+
+#[test]
+fn change_can_open_and_close_an_aisle_in_a_short_row() {
+    let hall =
+        |seats: &str| read(&format!("section,row,seat,last-seat,grid-column\n{seats}")).unwrap();
+    let changed = |current: &str, edited: &str| {
+        row_a(&PlanChange::between(&hall(current), &hall(edited), &Renames::default()).unwrap().map)
+    };
+    assert_eq!(changed("S,A,1,1,1\nS,A,2,2,9\n", "S,A,1,2,1\n"), "1 2");
+    assert_eq!(changed("S,A,1,2,1\n", "S,A,3,6,1\nS,A,1,1,5\nS,A,2,2,9\n"), "1 | 2 | 3 4 5 6");
 }
 
 #[test]
