@@ -12,6 +12,7 @@ from compat.errors import Failure
 
 from machines import base_system, host, lab, packages
 from machines.administrator import LOCAL_USER, SSH_USER, package_file
+from machines.cluster_file import SECOND_S3_KEY
 from machines.data_centre import OFFICE, OFFICE_ADDRESS, PROXY_ADDRESS, DataCentre
 from machines.lab import KEPT
 from machines.machine import SHARED
@@ -81,6 +82,7 @@ All machines have {files}, and share the folder {SHARED}.
 
 The S3 server has the bucket `backups`:
 {variables}
+For [api.env], use the access key {SECOND_S3_KEY} with the same secret.
 
   {program} run {OFFICE} 'sudo apt install --yes {package_file("current")}'
   {program} run a       opens a shell; `run {PROXY}` has this computer's programs, at {PROXY_ADDRESS}

@@ -8,6 +8,8 @@ from compat.errors import Failure
 from compat.values import Json, JsonObject
 
 GAP = "…"
+# The key that `.ci/s3-server` has for API servers.
+SECOND_S3_KEY = "GKaaaaaaaaaaaaaaaaaaaaaaaa"
 
 
 @dataclass
@@ -25,6 +27,8 @@ class ClusterFile:
         for section in ("backup", "api"):
             variables = file.settings[section].get("env", {})
             variables |= {name: value for name, value in s3_variables.items() if name in variables}
+            if section == "api" and "AWS_ACCESS_KEY_ID" in variables:
+                variables["AWS_ACCESS_KEY_ID"] = SECOND_S3_KEY
 
         if GAP in file.text():
             raise Failure(f"the example file has a gap that this test can't fill:\n{file.text()}")

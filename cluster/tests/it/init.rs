@@ -14,7 +14,10 @@ const INSTALL: &str = "shop/machines/a/install";
 
 fn example() -> String {
     let file = manual("A cluster with systemd", "toml");
-    file.replace("https://…", mock_store::empty()).replace('…', "secret")
+    file.replace("https://…", mock_store::empty())
+        .replacen('…', "secret", 2)
+        .replace("KEY_ID = \"…\"", "KEY_ID = 'second-key'")
+        .replace('…', "secret")
 }
 
 fn initialised(file: &str) -> Host {

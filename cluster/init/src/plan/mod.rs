@@ -85,12 +85,25 @@ impl ClusterPlan {
 
     /// API servers face the public, and whoever breaks into one must not be able to delete the backups.
     fn check_api_credentials(&self) -> anyhow::Result<()> {
+        let File { api, backup, .. } = &self.file;
+        let has_key_of_backups =
+            api.env.as_ref().is_some_and(|env| variables::share_credentials(env, &backup.env));
+        ensure!(
+            !(has_key_of_backups && is_bucket(&backup.location)),
+            "[api.env] repeats the credentials of [backup.env], which can delete all backups: give it a key that \
+             reaches only {}",
+            self.pictures
+                .as_deref()
+                .filter(|place| is_bucket(place))
+                .unwrap_or("the pictures, or none")
+        );
+
         let Some(place) = self.pictures.as_deref().filter(|place| is_bucket(place)) else {
             return Ok(());
         };
 
         ensure!(
-            self.file.api.env.is_some() || !variables::has_credentials(&self.file.backup.env),
+            api.env.is_some() || !variables::has_credentials(&backup.env),
             "API servers need credentials for the pictures, and those of [backup.env] can delete all backups: add a \
              table [api.env] with a key that reaches only {place}"
         );

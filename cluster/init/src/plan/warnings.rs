@@ -5,7 +5,6 @@ use std::path::Path;
 
 use super::{ClusterPlan, is_bucket};
 use crate::file::{File, Service};
-use crate::variables;
 
 impl ClusterPlan {
     pub(crate) fn warnings(&self) -> Vec<String> {
@@ -67,7 +66,7 @@ impl ClusterPlan {
     }
 
     fn picture_warnings(&self) -> Vec<String> {
-        let File { api, backup, .. } = &self.file;
+        let api = &self.file.api;
         let Some(pictures) = self.describe_pictures() else { return Vec::new() };
         let place = &pictures.place;
         let mut warnings = Vec::new();
@@ -76,15 +75,6 @@ impl ClusterPlan {
             warnings.push(format!(
                 "the pictures stay in {place}: keep it, and let API servers and backups reach it. Name it in \
                  api.pictures to end this warning"
-            ));
-        }
-
-        let has_key_of_backups =
-            api.env.as_ref().is_some_and(|env| variables::share_credentials(env, &backup.env));
-        if has_key_of_backups && is_bucket(&backup.location) {
-            warnings.push(format!(
-                "[api.env] repeats the credentials of [backup.env], which can delete all backups: give it a key that \
-                 reaches only {place}"
             ));
         }
 

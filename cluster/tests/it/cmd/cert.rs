@@ -9,6 +9,7 @@ fn cluster_file() -> String {
     example
         .replace("10.0.0.", "127.0.0.")
         .replace("https://…", crate::support::mock_store::empty())
+        .replacen('…', "backups", 2)
         .replace('…', "secret")
 }
 

@@ -127,7 +127,7 @@ fn api_servers_never_inherit_the_credentials_of_the_backups() {
     host.run(INIT).exits(2).notes(DANGER);
     assert_eq!(sums(&host, "shop"), before);
 
-    // Only the operator can give them that key, by writing it down twice.
-    host.write_cluster_file(&example());
-    host.run(INIT).exits(0).notes(DANGER);
+    host.write_cluster_file(&file.replace("second-key", "for-backups"));
+    host.run(INIT).exits(2).notes(DANGER).notes("repeats the credentials");
+    assert_eq!(sums(&host, "shop"), before);
 }

@@ -62,6 +62,9 @@ impl Site {
     }
 }
 
+/// The key that `.ci/s3-server` has for API servers.
+pub(super) const SECOND_S3_KEY: &str = "GKaaaaaaaaaaaaaaaaaaaaaaaa";
+
 /// Returns the manual's file with this host's addresses and the bucket's variables.
 fn cluster_file(port: u16, variables: &str) -> String {
     let mut file: toml::Table = manual("A cluster with systemd", "toml").parse().unwrap();
@@ -77,6 +80,7 @@ fn cluster_file(port: u16, variables: &str) -> String {
     let variables: BTreeMap<_, _> = variables.lines().filter_map(|it| it.split_once('=')).collect();
     file["backup"]["env"] = variables.clone().into();
     file["api"]["env"] = variables.into();
+    file["api"]["env"]["AWS_ACCESS_KEY_ID"] = SECOND_S3_KEY.into();
     file["api"]["public-url"] = format!("http://127.0.0.1:{port}").into();
     file["api"].as_table_mut().unwrap().insert("webhook-anywhere".to_owned(), true.into());
     file.to_string()

@@ -61,6 +61,7 @@ fn cluster_file(host: &Host, address: Ipv4Addr, first_port: u16, variables: &str
             *env = variables.clone().into();
         }
     }
+    file["api"]["env"]["AWS_ACCESS_KEY_ID"] = super::init::SECOND_S3_KEY.into();
     file["api"]["public-url"] = format!("http://{address}:{}", first_port + API_PORT).into();
     file.to_string()
 }
