@@ -51,6 +51,17 @@ impl Paging {
         self.cursor.is_none() && self.limit.is_none()
     }
 
+    /// Refuses a cursor that [`Self::page`] can't have given, for a list whose reading has an effect.
+    pub(crate) fn check_cursor(&self) -> Result<(), Problem> {
+        let is_well_formed =
+            |cursor: &str| hex::decode_to_slice(cursor, &mut [0; CURSOR_BYTES]).is_ok();
+        if self.cursor.as_deref().is_none_or(is_well_formed) {
+            Ok(())
+        } else {
+            Err(Query::unknown_cursor())
+        }
+    }
+
     /// Returns the requested page of `items`. `key` identifies an item.
     ///
     /// The cursor names the first item of the next page. With an offset, a caller who deletes what a page has shown would

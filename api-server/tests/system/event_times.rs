@@ -55,7 +55,7 @@ async fn desk_shows_the_halls_clock_whatever_the_browser_knows() {
     let only_utc = "{ const Own = Intl.DateTimeFormat; Intl.DateTimeFormat = function (locale, options) { \
         if (options?.timeZone !== 'UTC') throw new Error('asked the browser'); return new Own(locale, options); }; 0 }";
     page.run(only_utc).await;
-    for (path, words) in [("shifts", "Since "), ("reports", "Europe/Stockholm"), ("events", "2099")]
+    for (path, words) in [("shifts", "Since "), ("reports", "Europe/Stockholm"), ("events", "6:00")]
     {
         page.run(&format!("location.hash = '#/{path}'")).await;
         page.see(words).await;

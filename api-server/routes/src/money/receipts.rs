@@ -105,6 +105,9 @@ pub(crate) async fn list(
     found: Answered<StoredOrder>,
     paging: Paging,
 ) -> Result<Response, Problem> {
+    // Reading the list issues the receipts that are due, which a refused request must not do.
+    paging.check_cursor()?;
+
     let (all, id) = (receipts::of_order(&app, &found).await?, found.value.id.to_string());
     let all = all.iter().map(|issued| IssuedReceiptView::of(&app, &id, issued));
     let (receipts, next_cursor) = paging.page(all, |receipt| receipt.number.clone())?;

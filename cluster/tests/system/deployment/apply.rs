@@ -322,15 +322,12 @@ async fn rotated_keys_sign_only_once_they_are_saved_and_old_ones_last_until_they
     site.refuses("rowctl keys rotate", "does not match its file");
     site.edit("c", "", "");
 
-    site.refuses("rowctl keys rotate ticket", "add --yes");
+    site.refuses("rowctl keys rotate ticket", "add --yes").notes("door phones");
     host.run("ROWLOCK_KILL_POINTS=points rowctl keys rotate token ticket backup --yes")
         .exits(KILLED);
     site.take_starts();
-    let rotated = host
-        .run("rowctl keys rotate token --yes --output json")
-        .exits(0)
-        .notes("door phones")
-        .json();
+    let rotated = host.run("rowctl keys rotate token --yes --output json").exits(0).json();
+    assert!(rotated["advice"].to_string().contains("door phones"), "{rotated}");
     assert_eq!(site.take_starts(), ["api-a", "api-b", "backup-run-c", "api-a", "api-b"]);
 
     let keys = host.read("etc/machine-b/token.key");
