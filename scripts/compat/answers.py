@@ -7,10 +7,9 @@ key), `until` (when its answer expires) and `ignore` (fields that are not compar
 
 import hashlib
 import json
-from datetime import datetime
 
 from compat.api import Api
-from compat.compare import Difference, Finding, differences, without
+from compat.compare import Difference, Finding, differences, is_same_time_on_another_clock, without
 from compat.errors import Failure
 from compat.values import JsonObject
 
@@ -48,14 +47,3 @@ def replay(api: Api, recorded: JsonObject) -> list[Finding]:
     found = differences(old["body"], new["body"], f"{name}: body", ignored)
     is_table = "format=csv" in recorded["path"]
     return [difference for difference in found if not (is_table and is_same_time_on_another_clock(difference))]
-
-
-def is_same_time_on_another_clock(difference: Difference) -> bool:
-    """Tables show the hall's clock where the releases showed UTC. An exception for each would repeat every row."""
-    old, new = difference.old, difference.new
-    if not (isinstance(old, str) and isinstance(new, str) and old.endswith("Z")):
-        return False
-    try:
-        return datetime.fromisoformat(old) == datetime.fromisoformat(new)
-    except ValueError:
-        return False

@@ -3,6 +3,7 @@
 import enum
 from collections.abc import Iterable, Iterator, Set
 from dataclasses import dataclass
+from datetime import datetime
 from typing import TypeAlias
 
 from compat.values import Json, full, short
@@ -86,3 +87,14 @@ def expect(what: str, found: Json, wanted: Json) -> Iterator[str]:
 
 def gone(old: Iterable[str], new: Iterable[str]) -> Iterator[str]:
     yield from (f"no longer: {fact}" for fact in sorted(set(old) - set(new)))
+
+
+def is_same_time_on_another_clock(difference: Difference) -> bool:
+    """Tables show the hall's clock where the releases showed UTC. An exception for each would repeat every row."""
+    old, new = difference.old, difference.new
+    if not (isinstance(old, str) and isinstance(new, str) and old.endswith("Z")):
+        return False
+    try:
+        return datetime.fromisoformat(old) == datetime.fromisoformat(new)
+    except ValueError:
+        return False

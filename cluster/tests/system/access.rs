@@ -121,7 +121,7 @@ async fn backup_certificate_makes_backups_and_changes_nothing() {
         "create saved --add",
         "archive saved --once",
         "merge saved",
-        "prune saved --keep-last 1",
+        "prune saved --keep-last 1 --yes",
         "archive saved --forget --yes",
         "create survivor --from-survivor",
     ] {

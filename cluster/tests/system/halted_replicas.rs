@@ -156,9 +156,9 @@ async fn entry_that_no_replica_applied_cannot_be_copied_and_is_skipped() {
     })
     .await;
     let (entry, _) = await_halt(&cluster, 2);
-    let skip = format!("log skip 0 {entry} --yes");
+    let skip = format!("log skip 0 {entry}");
     cluster.run("shard rebuild 0").exits(1).says(&skip);
-    cluster.json(&skip);
+    cluster.json(&format!("{skip} --yes"));
     for node in 1..=3 {
         cluster.logged(node, &["prepared to skip", &format!("index={entry}")]);
         restart(&cluster, node);

@@ -85,8 +85,8 @@ fn p10_majority_replaces_two_lost_nodes_as_its_first_change() {
 
     let mut new_nodes = Vec::new();
     for lost in [4, 5] {
-        cluster.retry(&format!("node replace {lost}"));
-        let expected = cluster.json(&format!("node replace {lost} {}", cluster.addr(lost)));
+        cluster.retry(&format!("node replace {lost} --yes"));
+        let expected = cluster.json(&format!("node replace {lost} {} --yes", cluster.addr(lost)));
         new_nodes.push(start_added(&expected, &cluster.dir.join(format!("for-{lost}"))));
     }
 
@@ -103,7 +103,7 @@ fn p10_majority_adds_drains_and_removes_nodes_while_two_are_lost() {
     cluster.retry(&add);
     let _sixth = start_added(&cluster.json(&add), &cluster.dir.join("six"));
     cluster.retry("node drain 4");
-    cluster.retry("node remove 4");
+    cluster.retry("node remove 4 --yes");
 
     assert_eq!(ids(&cluster), [1, 2, 3, 5, 6]);
 }

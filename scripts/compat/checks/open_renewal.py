@@ -7,7 +7,7 @@ check can't choose, and each hold has a new id and time. No entry of `exceptions
 import re
 from dataclasses import dataclass
 
-from compat.compare import Difference, Finding, differences
+from compat.compare import Difference, Finding, differences, is_same_time_on_another_clock
 from compat.values import Json, JsonObject
 
 EVENT_ANSWER = re.compile(r"GET /events/(?P<event>[^/]+)/(?P<route>\S+) by [^:]+: (?P<field>.+)")
@@ -55,4 +55,5 @@ class OpenRenewal:
 def has_one_more_hold(old: Json, new: Json) -> bool:
     if not isinstance(new, list) or len(new) != len(old) + 1:
         return False
-    return not any(differences(old, [booking for booking in new if booking["status"] != "PENDING"]))
+    changes = differences(old, [booking for booking in new if booking["status"] != "PENDING"])
+    return all(map(is_same_time_on_another_clock, changes))
