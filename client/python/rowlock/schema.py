@@ -158,6 +158,8 @@ class Buyer(TypedDict):
     Only in `PUT /bookings/{bookingId}/buyer`, for managers: unused tickets that were sent on return to the buyer, and
     all get new codes. Their holders are told. If the tickets go to an account, send its address or none.
     """
+    original: NotRequired[dict[str, Any]]
+    """Only at the top of a PUT or PATCH: the fields as you read them. Then only the fields that differ from it change, and the request is refused with changed-meanwhile if somebody else has changed one of those."""
 
 
 CheckoutGoal: TypeAlias = Literal["pay", "resume", "abandon", "recover", "refund"]
@@ -203,6 +205,7 @@ ErrorCode: TypeAlias = Literal[
     "upgrade-not-finalized",
     "disk-low",
     "already-exists",
+    "changed-meanwhile",
     "request-finished",
     "venue-not-found",
     "event-not-found",
