@@ -322,7 +322,7 @@ async fn rotated_keys_sign_only_once_they_are_saved_and_old_ones_last_until_they
     site.refuses("rowctl keys rotate", "does not match its file");
     site.edit("c", "", "");
 
-    site.refuses("rowctl keys rotate ticket", "add --yes").notes("door phones");
+    site.refuses("rowctl keys rotate ticket", "add --yes").notes("scanners that are offline");
     host.run("ROWLOCK_KILL_POINTS=points rowctl keys rotate token ticket backup --yes")
         .exits(KILLED);
     site.take_starts();
