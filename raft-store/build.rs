@@ -1,7 +1,8 @@
 //! Build script of the crates that link RocksDB. If it is prebuilt, this refuses any version but the bundled one, and
 //! lets programs find the library without `LD_LIBRARY_PATH`.
 //!
-//! Cargo passes linker arguments only to the package whose script names them, so each of these crates runs it.
+//! Cargo passes linker arguments only to the package whose script names them, so each of these crates runs it. The
+//! node has a symbolic link to it, because a published package has only the files of its own folder.
 
 use std::env;
 use std::path::Path;
@@ -10,7 +11,7 @@ use std::path::Path;
 /// reads that version's write-ahead log.
 const LIBRARY: &str = "librocksdb.so.11.8.1";
 
-pub(crate) fn main() {
+fn main() {
     println!("cargo::rerun-if-env-changed=ROCKSDB_COMPILE");
     println!("cargo::rerun-if-env-changed=ROCKSDB_LIB_DIR");
     println!("cargo::rerun-if-env-changed=ROCKSDB_STATIC");
@@ -28,7 +29,7 @@ pub(crate) fn main() {
         .is_ok_and(|value| value == "1" || value.eq_ignore_ascii_case("true"));
     let (false, Ok(folder)) = (compiled, env::var("ROCKSDB_LIB_DIR")) else { return };
 
-    // `scripts/static-rocksdb` marks its library with the version that it has compiled.
+    // `scripts/build/static-rocksdb` marks its library with the version that it has compiled.
     let version = LIBRARY.trim_start_matches("librocksdb.so.");
     let is_marked = Path::new(&folder).join(format!("version-{version}")).exists();
     if is_marked && env::var_os("ROCKSDB_STATIC").is_some() {

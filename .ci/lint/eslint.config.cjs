@@ -1,4 +1,4 @@
-// ESLint's rules. `.ci/lint-scripts` decides which files are checked.
+// ESLint's rules. `.ci/lint/scripts` decides which files are checked.
 // This file is CommonJS, because only `require` finds the packages that `.ci/tool` names in NODE_PATH.
 
 const js = require("@eslint/js");

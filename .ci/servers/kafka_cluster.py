@@ -1,6 +1,6 @@
 """Runs librdkafka's mock cluster: several Kafka brokers on loopback, which fail on command.
 
-    .ci/message-broker kafka-cluster BROKERS
+    .ci/servers/message-broker kafka-cluster BROKERS
 
 The first line of output has the brokers' addresses, separated by commas. Their ids count from 1. Each line of input is
 a command: the name of a public method of `Cluster`, and its arguments. It is answered with one line once it is in

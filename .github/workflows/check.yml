@@ -13,33 +13,34 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  make:
-    name: make ${{ matrix.target }}
+  check:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
-    strategy:
-      fail-fast: false
-      matrix:
-        include:
-          - target: test
-          - target: lint
-          # These tests need root with mounts, namespaces and loop devices, which appear in the host's /dev.
-          - target: test-system
-            rights: --privileged --volume /dev:/dev
     container:
       image: rust:1-bookworm
-      # An init process reaps the servers that tests kill. Chromium needs the shared memory.
-      options: --init --shm-size 2g ${{ matrix.rights }}
+      # An init process reaps the servers that tests kill. Chromium needs the shared memory. System tests need root with
+      # mounts, namespaces and loop devices, which appear in the host's /dev.
+      options: --init --shm-size 2g --privileged --volume /dev:/dev
     steps:
       - uses: actions/checkout@v5
         with:
+          # The history says which folders have changed, and whose turn it is.
+          fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/set-up
         with:
-          cache: ${{ matrix.target }}
-      - run: touch "$RUNNER_TEMP/start"
-      - run: make ${{ matrix.target }} TIMINGS=1
-      - name: Slowest compilation units and tests
-        if: ${{ !cancelled() }}
-        run: .ci/slowest "$RUNNER_TEMP/start"
-      - run: .ci/clean-own-crates
+          cache: check
+      - uses: actions/cache/restore@v5
+        with:
+          path: ~/.cache/rowlock/checks
+          key: passes-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: passes-
+      # The action's cache is in the clone, so the run must build there.
+      - run: env --unset=CI CARGO_INCREMENTAL=0 .ci/run
+      # A failure is remembered too, so that its group runs again.
+      - if: ${{ !cancelled() }}
+        uses: actions/cache/save@v5
+        with:
+          path: ~/.cache/rowlock/checks
+          key: passes-${{ github.run_id }}-${{ github.run_attempt }}
+      - run: .github/actions/set-up/clean-own-crates

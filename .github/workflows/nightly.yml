@@ -18,10 +18,12 @@ jobs:
       matrix:
         include:
           # check.yml explains the container's rights and options.
-          - command: LONG=1 make check
-            # Only this job has one: the programs that ship are built from nothing.
+          # These two take all slices of all groups. Only they have a cache: the programs that ship are built from nothing.
+          - command: SLICE=1/1 .ci/check --without purchases
             cache: check
             rights: --privileged --volume /dev:/dev
+          - command: SLICE=1/1 .ci/check purchases
+            cache: check
           - command: make jepsen PGO=1 JEPSEN="--minutes 20 --data $PWD/target/jepsen"
             rights: --privileged --volume /dev:/dev
             artifact: histories
@@ -33,7 +35,7 @@ jobs:
             rights: --privileged --volume /dev:/dev
             artifact: machines
             files: target/machines/logs
-          - command: scripts/libfuzzer
+          - command: scripts/system/libfuzzer
             artifact: fuzzing
             files: |
               target/libfuzzer/failures
@@ -57,7 +59,7 @@ jobs:
           cache: ${{ matrix.cache }}
       - run: ${{ matrix.command }}
       - if: matrix.cache
-        run: .ci/clean-own-crates
+        run: .github/actions/set-up/clean-own-crates
       - if: ${{ !cancelled() && matrix.artifact }}
         uses: actions/upload-artifact@v4
         with:

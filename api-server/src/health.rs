@@ -57,7 +57,6 @@ pub(crate) async fn metrics(call: Call<()>) -> Response {
     for traffic in app.provider.traffic() {
         app.metrics.count_provider_calls(traffic);
     }
-    app.metrics.set_build(crate::version::BUILD);
     app.metrics.set_certificate_expiry(app.inventory.certificate_expiry());
     app.metrics.set_open_streams(app.broadcasters.open_streams());
     let own = app.metrics.render(&app.index.hot_events(), &app.index.lag());

@@ -29,7 +29,6 @@ mod readiness;
 mod registration;
 mod router;
 pub mod run;
-mod version;
+pub mod signals;
 
 pub use router::{declarations, monitoring_router, router};
-pub use version::BUILD;

@@ -89,7 +89,7 @@ pub(crate) async fn start(
     let Registrant { name, certificate_name, setup, announcer } = registrant;
     let announcement = v1::ApiServer {
         name,
-        build: crate::version::BUILD.text.to_owned(),
+        build: rowlock_proto::build::text().to_owned(),
         setup: setup.id.clone(),
         ..Default::default()
     };

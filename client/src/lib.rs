@@ -1,7 +1,7 @@
 //! Hold and sell seats on a Rowlock cluster. Start at [`engine`], whose [`Engine`](engine::Engine) has all that a shop
 //! needs. [`Client`] has every call of the cluster, and [`retry`] the loop that they need.
 //!
-#![doc = include_str!("../README.md")]
+#![cfg_attr(doc, doc = include_str!("../README.md"))]
 //!
 //! # How a call works
 //!

@@ -11,7 +11,9 @@ use rowlock_cluster::cmd::{self, Cli, help};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    // Set by scripts/package.
+    rowlock_proto::name_commit!();
+
+    // Set by scripts/build/package.
     if let Some(dir) = std::env::var_os("ROWLOCK_MAN_PAGES") {
         return ExitCode::from(u8::from(clap_mangen::generate_to(help::command(), dir).is_err()));
     }

@@ -1,4 +1,4 @@
-# When alerts fire, and when they don't: `.ci/promtool test rules deploy/prometheus/alerts.test.yml`.
+# When alerts fire, and when they don't: `.ci/servers/promtool test rules deploy/prometheus/alerts.test.yml`.
 rule_files:
   - alerts.yml
 

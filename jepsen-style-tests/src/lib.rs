@@ -24,6 +24,3 @@
 //! - Failures of coverage and failures of safety are reported separately.
 
 pub mod cli;
-
-/// The version and commit of this program.
-pub const BUILD: rowlock_proto::build::Build = rowlock_proto::this_build!();

@@ -124,6 +124,6 @@ pub mod monitoring;
 pub mod net;
 pub mod run;
 
-pub use self::base::{BUILD, args, clock, config, log};
+pub use self::base::{args, clock, config, log};
 pub use self::membership::{host, join};
 pub use self::run::{fuzz, simulated};

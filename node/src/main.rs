@@ -23,7 +23,9 @@ const RESTART_PAUSE: Duration = Duration::from_secs(1);
 const LASTING_FAULT_STATUS: &str = "ROWLOCK_LASTING_FAULT_STATUS";
 
 fn main() -> ExitCode {
-    // Set by scripts/package.
+    rowlock_proto::name_commit!();
+
+    // Set by scripts/build/package.
     if let Some(dir) = std::env::var_os("ROWLOCK_MAN_PAGES") {
         return ExitCode::from(u8::from(clap_mangen::generate_to(Args::command(), dir).is_err()));
     }

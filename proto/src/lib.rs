@@ -43,6 +43,10 @@ pub mod wire;
 #[cfg(feature = "grpc")]
 extern crate self as rowlock_proto;
 
+#[cfg(all(feature = "grpc", not(development)))]
+#[doc(hidden)]
+pub use rowlock_derive::checked_out_commit;
+
 pub use booking_state::BookingState;
 pub use error_code::ErrorCode;
 pub use ids::{

@@ -12,10 +12,11 @@ from functools import partial
 from itertools import cycle, product
 from typing import TypeVar
 
-from compat.api import Api
-from compat.errors import Failure
-from compat.playground import Playground
-from compat.timing import HOUR, wait_for
+from harness.api import Api
+from harness.errors import Failure
+from harness.playground import Playground
+from harness.slices import Slice
+from harness.timing import HOUR, wait_for
 
 from libraries import checkout_cases, kill_cases, plain_cases
 from libraries.harness import Case, Harness
@@ -42,8 +43,8 @@ class Selection:
     languages: list[Language]
     # Parts of the names of the cases to run. Without any, all run.
     names: list[str]
-    # A short run plays only one story of `kill_cases` for each command, and the languages take turns at its calls.
-    is_long: bool
+    # Without a slice, one story of `kill_cases` is played for each command, and the languages take turns at its calls.
+    slice: Slice | None
 
     def has(self, name: str) -> bool:
         return not self.names or any(part in name for part in self.names)
@@ -83,7 +84,7 @@ class Runner:
         for call, when in product(plain_cases.STOPS, MOMENTS):
             name = f"{function.__name__}_{when}_{call}"
             for language in self.languages_for(name):
-                if self.selection.is_long or language.name != ASYNCIO:
+                if self.selection.slice or language.name != ASYNCIO:
                     yield partial(function, call=call, when=when), name, language
 
     def kill_at_each_call(self, story: kill_cases.Story, languages: list[Language]) -> None:
@@ -100,10 +101,11 @@ class Runner:
 
     def kill_jobs(self) -> list[Job]:
         languages = self.selection.languages
-        stories = kill_cases.STORIES if self.selection.is_long else kill_cases.USUAL_STORIES
+        stories = kill_cases.STORIES if self.selection.slice else kill_cases.USUAL_STORIES
         stories = [story for story in stories if self.selection.has(story.__name__)]
-        if self.selection.is_long:
-            return [partial(self.kill_at_each_call, story, [it]) for story, it in product(stories, languages)]
+        if chosen := self.selection.slice:
+            pairs = chosen.of(product(languages, stories))
+            return [partial(self.kill_at_each_call, story, [language]) for language, story in pairs]
 
         # Each story begins with another language.
         starts = cycle(range(len(languages)))

@@ -5,7 +5,7 @@ The adapter has `describe_payment`. Each case ends in `finish`, with the seats t
 
 from collections.abc import Callable, Iterator
 
-from compat.timing import wait_for
+from harness.timing import wait_for
 
 from libraries.bank import DECLINE_REASON, ERROR, Payment, page_of
 from libraries.harness import OUTCOMES, PRICE, Case, expect

@@ -9,7 +9,8 @@ import tomllib
 from dataclasses import dataclass
 from pathlib import Path
 
-from compat.errors import Failure
+from harness import slices
+from harness.errors import Failure
 
 ROOT = Path(__file__).resolve().parents[2]
 # Kept between runs, and apart from the workspace's objects, whose features and profile differ.
@@ -123,23 +124,26 @@ def build_driver_of(commit: str, folder: Path) -> Path:
 
 
 def build(folder: Path, tutorial: Project) -> Path:
-    """Leaves the programs `driver` and `tutorial-package` in `folder`. Lock files are fresh.
+    """Leaves the program `tutorial-package` in `folder`. Returns the tutorial's program as it was built last.
 
-    Returns the tutorial's program as it was built last. `LONG=1` also builds the test kit, which compiles a whole node
-    again, and the tutorial on the client from a git URL.
+    `SLICE=1/1` also builds the test kit, which compiles a whole node again, and the tutorial on the client from a git
+    URL. Only that run takes the newest dependencies: otherwise another project's release could fail a change of ours.
     """
     crates, project = unpack(folder / "crates"), folder / "rust"
     patch = "[patch.crates-io]\n" + "".join(f'{name}.path = "{path}"\n' for name, path in crates.items())
     create_project(project, CLIENT + patch, tutorial.sources)
+    if not slices.is_whole():
+        shutil.copy(ROOT / "Cargo.lock", project)
     check_dependencies(project)
 
-    driver = (ROOT / "client/testkit/examples/driver.rs").read_text()
-    create_project(project, TOKIO + CLIENT + tutorial.dependencies + patch, {"src/bin/driver.rs": driver})
+    # Cargo has just removed the entries that the tutorial needs beside the client.
+    if not slices.is_whole():
+        shutil.copy(ROOT / "Cargo.lock", project)
+    create_project(project, TOKIO + CLIENT + tutorial.dependencies + patch, {})
     try:
         run(project, "cargo", "build")
-        shutil.copy(TARGET / "debug/driver", folder)
         packaged = Path(shutil.copy(TARGET / "debug/shop", folder / "tutorial-package"))
-        if "LONG" not in os.environ:
+        if not slices.is_whole():
             return packaged
         check_testkit(project, crates["rowlock-testkit"], patch)
         return build_from_git(folder, tutorial)

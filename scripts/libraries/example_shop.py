@@ -8,11 +8,11 @@ import sys
 import tempfile
 from pathlib import Path
 
-from compat import ports
-from compat.api import Api
-from compat.errors import Failure
-from compat.playground import Playground
-from compat.programs import Programs, environment
+from harness import ports
+from harness.api import Api
+from harness.errors import Failure
+from harness.playground import Playground
+from harness.programs import Programs, environment
 
 ROOT = Path(__file__).resolve().parents[2]
 EXAMPLES = ROOT / "client/python/examples"

@@ -11,10 +11,10 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from itertools import count
 
-from compat.api import Api
-from compat.errors import Failure
-from compat.timing import HOUR
-from compat.values import JsonObject
+from harness.api import Api
+from harness.errors import Failure
+from harness.timing import HOUR
+from harness.values import JsonObject
 
 from libraries.bank import Bank
 from libraries.shop import Call, Language, Result, Shop

@@ -7,7 +7,7 @@ import time
 from collections.abc import Iterator
 from dataclasses import replace
 
-from compat.timing import wait_for
+from harness.timing import wait_for
 
 from libraries.harness import Case, expect
 

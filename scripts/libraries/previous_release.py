@@ -13,7 +13,7 @@ from types import ModuleType
 from unittest.mock import patch
 
 from compat import records
-from compat.errors import Failure
+from harness.errors import Failure
 
 from libraries import crates
 
@@ -54,8 +54,12 @@ def build_rust_driver(folder: Path) -> Path | None:
 
 
 def load_checks(source: Path) -> ModuleType:
-    """Returns the release's `libraries.system`. It uses today's `compat` to reach the playground."""
+    """Returns the release's `libraries.system`. It uses today's harness to reach the playground."""
     with patch.dict(sys.modules), patch.object(sys, "path", [str(source / "scripts"), *sys.path]):
         for name in [name for name in sys.modules if name.partition(".")[0] == "libraries"]:
             del sys.modules[name]
+
+        # The release's cases import the harness from the package `compat`.
+        for name in [name for name in sys.modules if name.startswith("harness.")]:
+            sys.modules[name.replace("harness", "compat")] = sys.modules[name]
         return importlib.import_module("libraries.system")

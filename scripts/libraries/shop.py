@@ -35,8 +35,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Self
 
-from compat.errors import Failure
-from compat.timing import TIMEOUT
+from harness.errors import Failure
+from harness.timing import TIMEOUT
 
 from libraries.bank import Bank
 

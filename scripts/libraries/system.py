@@ -1,4 +1,4 @@
-"""Installs the packages of the three libraries outside the checkout, and runs the tutorial and the fault cases."""
+"""Tests the three libraries: their packages with the tutorial, their fault cases, and those of the last release."""
 
 import argparse
 import json
@@ -15,18 +15,20 @@ import zipfile
 from dataclasses import dataclass
 from pathlib import Path
 
-from compat import ports, webhooks
-from compat.api import Api
-from compat.errors import Failure
-from compat.playground import Playground
-from compat.programs import Programs, environment
-from compat.timing import wait_for
+from compat import webhooks
+from harness import ports, slices
+from harness.api import Api
+from harness.errors import Failure
+from harness.playground import Playground
+from harness.programs import Programs, environment
+from harness.timing import wait_for
 
 from libraries import cases, crates, example_shop, previous_release, tutorial
 from libraries.shop import Language
 
 ROOT = Path(__file__).resolve().parents[2]
 SECONDS_MAX = 180
+PARTS = ["packages", "cases", "previous-release"]
 LANGUAGES = ["rust", "typescript", "python", cases.ASYNCIO]
 CALLERS = {"owner": {"role": "organiser", "subject": "owner"}}
 SCOPES = ["customers:act", "payments:write", "events:read", "events:edit", "bookings:read", "refunds:write"]
@@ -145,7 +147,7 @@ def languages_of(clients: Path, folder: Path, rust_driver: Path, api: Api, names
 
 def check_faults(folder: Path, api: Api, rust_driver: Path, names: list[str], case_names: list[str]) -> None:
     languages = languages_of(ROOT / "client", folder, rust_driver, api, names)
-    selection = cases.Selection(languages, case_names, is_long=bool(case_names or os.environ.get("LONG")))
+    selection = cases.Selection(languages, case_names, slices.WHOLE if case_names else slices.given())
     cases.run(api, selection, new_organisation(api, "other")[1]["ROWLOCK_API_KEY"])
 
 
@@ -167,26 +169,43 @@ def check_previous_release(folder: Path, playground: Playground, names: list[str
         released.cases.run(api, languages, new_organisation(api, "other")[1]["ROWLOCK_API_KEY"])
 
 
-def check_part(arguments: argparse.Namespace, playground: Playground, folder: Path) -> None:
+def check_cases(arguments: argparse.Namespace, playground: Playground, folder: Path) -> None:
+    """The playground's API server has a provider of its own, and must leave the shops' payments alone."""
     names = arguments.language or LANGUAGES
-    if arguments.only == "previous-release":
-        check_previous_release(folder / "previous-release", playground, names)
-        return
-
     driver = (arguments.rust_driver or arguments.programs / "examples/driver").resolve()
-    hint = "run `cargo build -p rowlock-testkit --example driver`, or name it with --rust-driver"
+    hint = "run `cargo build --examples`, or name it with --rust-driver"
     require("rust" not in names or driver.is_file(), f"{driver} is missing: {hint}")
+
     run(folder, dict(os.environ), ROOT / "scripts/libraries/install", folder)
     with playground.running("--shards", 1):
         check_faults(folder, Api(playground, CALLERS), driver, names, arguments.case)
+
+
+def check_installed_packages(programs: Programs, reserved: ports.Ports, folder: Path) -> None:
+    run(folder, dict(os.environ), ROOT / "scripts/libraries/install", folder)
+    check_packages(folder)
+    rust_tutorial = crates.build(folder, tutorial.rust_project())
+
+    with Playground(programs, reserved, folder / "first").running("--shards", 2, "--payment", "none") as playground:
+        for library in LIBRARIES:
+            check_library(library, folder, Api(playground, CALLERS))
+        tutorial.check(tutorial.LANGUAGES, folder, playground, folder / "tutorial-package")
+        example_shop.check(folder, playground)
+
+    if slices.is_whole():
+        with Playground(programs, reserved, folder / "second").running("--shards", 1) as playground:
+            tutorial.check(["rust"], folder, playground, rust_tutorial)
+        example_shop.check_load(folder, programs, reserved)
 
 
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="scripts/libraries/check", description=__doc__)
     built = ROOT / (os.environ.get("CARGO_TARGET_DIR") or "target") / "debug"
     parser.add_argument("--programs", type=Path, default=built, help="the built programs (default: %(default)s)")
-    parser.add_argument("--only", choices=["cases", "previous-release"], help="run only this part")
-    parser.add_argument("--language", action="append", choices=LANGUAGES, help="with --only; repeatable")
+    parser.add_argument("--only", choices=PARTS, help="run only this part")
+    parser.add_argument(
+        "--language", action="append", choices=LANGUAGES, help="with --only cases or previous-release; repeatable"
+    )
     of_cases = parser.add_argument_group("with --only cases")
     of_cases.add_argument("--case", action="append", default=[], help="a part of the cases' names; repeatable")
     of_cases.add_argument("--rust-driver", type=Path, help="the built Rust shop (default: PROGRAMS/examples/driver)")
@@ -194,8 +213,8 @@ def parse_arguments() -> argparse.Namespace:
     arguments = parser.parse_args()
     if arguments.only != "cases" and (arguments.case or arguments.rust_driver):
         parser.error("--case and --rust-driver need --only cases")
-    if arguments.language and not arguments.only:
-        parser.error("--language needs --only")
+    if arguments.language and arguments.only in (None, "packages"):
+        parser.error("--language needs --only cases or --only previous-release")
     return arguments
 
 
@@ -205,30 +224,16 @@ def main() -> None:
     programs.require()
     # Unwinds, so that the playground is stopped.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("error: terminated"))
-    with tempfile.TemporaryDirectory(prefix="rowlock-libraries-") as name, ports.reserve() as reserved:
-        folder = Path(name)
-        if arguments.only:
-            check_part(arguments, Playground(programs, reserved, folder / "data"), folder)
-            return
-
-        run(folder, dict(os.environ), ROOT / "scripts/libraries/install", folder)
-        check_packages(folder)
-        rust_tutorial = crates.build(folder, tutorial.rust_project())
-        first, second = (Playground(programs, reserved, folder / data) for data in ("first", "second"))
-        with first.running("--shards", 2, "--payment", "none"):
-            for library in LIBRARIES:
-                check_library(library, folder, Api(first, CALLERS))
-            tutorial.check(tutorial.LANGUAGES, folder, first, folder / "tutorial-package")
-            example_shop.check(folder, first)
-        # This API server has a provider of its own, and must leave the shops' payments alone.
-        with second.running("--shards", 1):
-            if os.environ.get("LONG"):
-                tutorial.check(["rust"], folder, second, rust_tutorial)
-            check_faults(folder, Api(second, CALLERS), folder / "driver", LANGUAGES, [])
-        if os.environ.get("LONG"):
-            third = Playground(programs, reserved, folder / "third")
-            check_previous_release(folder / "previous-release", third, LANGUAGES)
-            example_shop.check_load(folder, programs, reserved)
+    for part in [arguments.only] if arguments.only else PARTS:
+        with tempfile.TemporaryDirectory(prefix="rowlock-libraries-") as name, ports.reserve() as reserved:
+            folder = Path(name)
+            playground = Playground(programs, reserved, folder / "data")
+            if part == "packages":
+                check_installed_packages(programs, reserved, folder)
+            elif part == "cases":
+                check_cases(arguments, playground, folder)
+            else:
+                check_previous_release(folder / "previous-release", playground, arguments.language or LANGUAGES)
 
 
 if __name__ == "__main__":

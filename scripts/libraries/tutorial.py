@@ -15,12 +15,12 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from compat import ports
-from compat.errors import Failure
-from compat.playground import Playground
-from compat.programs import Programs, environment
-from compat.timing import TIMEOUT
 from examples import compare, page, shell
+from harness import ports, slices
+from harness.errors import Failure
+from harness.playground import Playground
+from harness.programs import Programs, environment
+from harness.timing import TIMEOUT
 
 from libraries import crates, tutorial_page
 
@@ -162,7 +162,7 @@ def steps_of(language: str, last_heading: str | None = None) -> list[page.Exampl
 
 
 def buy_in_browser(reader: Reader) -> None:
-    tools = subprocess.check_output([ROOT / ".ci/python-package", "playwright"], text=True).strip()
+    tools = subprocess.check_output([ROOT / ".ci/tools/python-package", "playwright"], text=True).strip()
     buyer = [str(ROOT / ".ci/servers/with-browser"), f"{tools}/bin/python", "-m", "libraries.tutorial_browser"]
     addresses = reader.with_own_ports("http://localhost:3000 http://127.0.0.1:4000 http://127.0.0.1:8080").split()
 
@@ -176,7 +176,7 @@ def check_language(language: str, packages: Path, playground: Playground, rust_s
         reader.follow(steps_of(language))
     print(f"ok: the tutorial in {language}", flush=True)
 
-    if language == "typescript" or os.environ.get("LONG"):
+    if language == "typescript" or slices.is_whole():
         with new_reader(installed, playground) as reader:
             reader.follow(steps_of(language, last_heading="Start the shop"))
             buy_in_browser(reader)

@@ -9,8 +9,8 @@ import re
 import sys
 from pathlib import Path
 
-from compat.errors import Failure
-from compat.timing import TIMEOUT, wait_for
+from harness.errors import Failure
+from harness.timing import TIMEOUT, wait_for
 from playwright.sync_api import Page, expect, sync_playwright
 
 PRICE = 4500

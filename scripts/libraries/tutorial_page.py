@@ -11,9 +11,9 @@ from collections import defaultdict
 from dataclasses import dataclass
 from pathlib import Path
 
-from compat.errors import Failure
 from examples.compare import normalised_lines
 from examples.page import CODE_BLOCK, Example
+from harness.errors import Failure
 
 ROOT = Path(__file__).resolve().parents[2]
 

@@ -1,4 +1,4 @@
-"""Runs the long tests and the benchmarks on a package, and keeps their results under that package's SHA-256.
+"""Runs the long tests and the benchmarks on a package, and keeps each result for what it has tested.
 
 A *part* is one condition for a release. It consists of *pieces*, each of which is short enough to repeat after an
 interruption. A *try* is one run of a piece.
@@ -8,6 +8,7 @@ interruption. A *try* is one run of a piece.
     parts.py                 the parts, their pieces and their commands
     needs.py                 what a part needs: rights, tools, and programs that the package lacks
     minimums.py, verdicts.py what counts as passed
+    keys.py                  what a result depends on
     results.py, summary.py   store and print the tries
     runner.py, process.py    run the pieces that are due
     ticket.py                sells a ticket as an ordinary user
@@ -15,7 +16,7 @@ interruption. A *try* is one run of a piece.
 Invariants:
 
 - A try is stored before its first command starts, and is never deleted.
-- Results of one package never count for another.
+- A result counts only for the same programs, source or package, and the same checker.
 - A piece that has failed is repeated only on request. A broken promise stands, whatever later tries say.
 - No part runs the servers or the `rowctl` in Cargo's build folder.
 """

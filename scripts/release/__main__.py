@@ -1,4 +1,4 @@
-"""Runs the long tests and the benchmarks on a package. It continues where the last check of that package has ended.
+"""Runs the long tests and the benchmarks on a package. It leaves out what has a result for the same programs.
 
 Exits with 0 if the chosen parts have passed, with 1 if not, and with 2 if it refuses to run.
 """
@@ -6,12 +6,14 @@ Exits with 0 if the chosen parts have passed, with 1 if not, and with 2 if it re
 import argparse
 import signal
 import sys
+import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
-from compat.errors import Failure
+from harness.errors import Failure
 
-from release import package, runner, summary
+from release import keys, package, runner, summary
+from release.package import Package
 from release.parts import PARTS, Part
 from release.results import Results, Verdict
 from release.site import Site, programs_folder
@@ -56,19 +58,28 @@ def parse_options(arguments: Sequence[str], checkout: Path, parts: Sequence[Part
     return options
 
 
-def unpack(checkout: Path, results: Results) -> Site:
-    results.create()
-    copy = results.package.copy_to(results.folder / "package")
+def results_for(packed: Package, root: Path, checkout: Path, parts: Sequence[Part]) -> Results:
+    # Another check may be running the programs in the package's own folder.
+    root.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=root) as folder:
+        package.unpack_programs(packed, Path(folder, "programs"))
+        subjects = keys.subjects(packed, Path(folder, "programs"))
 
-    programs = programs_folder(results.folder)
+    return Results(root, packed, {it.name: keys.key_of(checkout, subjects[it.subject], it.checker) for it in parts})
+
+
+def unpack(checkout: Path, results: Results) -> Site:
+    folder = results.root / results.package.sha256
+    copy = results.package.copy_to(folder / "package")
+
+    programs = programs_folder(folder)
     package.unpack_programs(copy, programs)
-    return Site(checkout, results.folder, copy, package.commit_of(programs))
+    return Site(checkout, folder, copy, package.commit_of(programs))
 
 
 def check(options: argparse.Namespace, checkout: Path, parts: Sequence[Part]) -> bool:
     """Returns true if the chosen parts have passed."""
-    results = Results(options.results.resolve(), package.find(options.package))
-    results.require_same_deb()
+    results = results_for(package.find(options.package), options.results.resolve(), checkout, parts)
 
     with results.lock() as is_alone:
         if is_alone:

@@ -1,7 +1,7 @@
 """How much each part must do in order to pass.
 
-No flag or variable changes these numbers, and the checkout must be the package's commit. So they are fixed before a
-package is built. They add to the fault suite's own conditions, which its verdict `ok` includes.
+No flag or variable changes these numbers, and a change of this file voids all results. So the numbers can't follow the
+results. They add to the fault suite's own conditions, which its verdict `ok` includes.
 """
 
 # Real faults run at the suite's default rate. The suite itself divides its time into runs of six minutes, on fresh

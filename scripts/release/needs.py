@@ -38,6 +38,7 @@ def tools(group: str) -> Condition:
     return condition
 
 
+LINT_TOOLS, SYSTEM_TOOLS = map(tools, ["lint", "system"])
 BUILD_TOOLS, FAULT_TOOLS, MACHINE_TOOLS, BENCH_TOOLS = map(tools, ["build", "jepsen", "machines", "bench"])
 
 
@@ -54,8 +55,10 @@ def script(path: str) -> Condition:
 
 
 def previous_commit(site: Site) -> str | None:
-    """`scripts/previous-release` succeeds without it."""
-    commit = re.findall(r"^release=(\w+)$", (site.checkout / "scripts/previous-release").read_text(), re.MULTILINE)[0]
+    """`scripts/build/previous-release` succeeds without it."""
+    commit = re.findall(
+        r"^release=(\w+)$", (site.checkout / "scripts/build/previous-release").read_text(), re.MULTILINE
+    )[0]
     if site.attempt("git", "cat-file", "-e", f"{commit}^{{commit}}").returncode:
         return f"the previous release, {commit}, is not in this clone. Run: git fetch --unshallow"
     return None
@@ -96,7 +99,7 @@ def optimised(name: str, *programs: str) -> Build:
     def commands(site: Site) -> list[Command]:
         built = [site.target / "release" / program for program in programs]
         return [
-            Command(["scripts/build-optimised", "--only", *programs], {"PGO": "0"}),
+            Command(["scripts/build/optimised", "--only", *programs], {"PGO": "0"}),
             Command(["cp", *built, site.programs]),
         ]
 
@@ -104,16 +107,23 @@ def optimised(name: str, *programs: str) -> Build:
 
 
 def comparison_commands(site: Site) -> list[Command]:
-    options = ["--release", "--locked", "--manifest-path", "scripts/comparison/Cargo.toml", "--target-dir", site.target]
+    options = [
+        "--release",
+        "--locked",
+        "--manifest-path",
+        "scripts/bench/comparison/Cargo.toml",
+        "--target-dir",
+        site.target,
+    ]
     return [Command(["cargo", "build", *options]), Command(["cargo", "test", *options, "--quiet"])]
 
 
-MATRIX_TEST = ["cargo", "test", "--release", "--locked", "-p", "rowlock-api-server", "--test", "purchases"]
+MATRIX_TEST = ["scripts/build/cargo", "test", "--release", "--locked", "--workspace", "--test", "purchases"]
 
 SUITE = optimised("suite", "rowlock-jepsen")
 BENCHMARKS = optimised("benchmarks", "core_report", "hold_cost", "sample_backup", "scale_report", "search_report")
 COMPARISON = Build("comparison", comparison_commands)
 MATRIX = Build("matrix", lambda _: [Command([*MATRIX_TEST, "--no-run"])])
 PREVIOUS_RELEASE = Build(
-    "previous-release", lambda _: [Command(["bash", "scripts/previous-release"])], (BUILD_TOOLS, previous_commit)
+    "previous-release", lambda _: [Command(["bash", "scripts/build/previous-release"])], (BUILD_TOOLS, previous_commit)
 )

@@ -9,8 +9,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
-from compat.errors import Failure
-from compat.programs import NAMES, Programs
+from harness.errors import Failure
+from harness.programs import NAMES, Programs
 
 SUMS = "SHA256SUMS"
 

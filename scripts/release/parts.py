@@ -1,9 +1,8 @@
 """The parts of the check, their pieces and their commands."""
 
 import secrets
-import sys
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 
@@ -11,6 +10,7 @@ from compat import records
 from machines.scenarios import SCENARIOS
 
 from release import minimums, needs, verdicts
+from release.keys import Subject
 from release.needs import Build, Condition
 from release.process import Command
 from release.results import Try, Verdict, of_piece, verdict_of, worst
@@ -19,16 +19,30 @@ from release.site import Site
 # The name of the piece of a part that has only one.
 WHOLE = "all"
 REPORT = "verdict.json"
-LOADS = "scripts/bench-loads"
+LOADS = "scripts/bench/loads"
 # Above the seeds of ordinary sweeps, and exact in every JSON parser.
 FRESH_SEEDS = range(1_000_000, 1_000_000_000_000)
 # A run of real faults has five nodes if its seed is a multiple of this.
 FIVE_NODES_EVERY = 5
-# A last piece takes all other products, so no cell is left out if the matrix gets a new one.
-PRODUCTS = ["Single", "ThreeDates", "Season", "LateSeason", "OpenRenewal", "PaidRenewal"]
+MATRIX_SLICES = 8
+# Other parts run these groups of .ci/checks/table.toml, on optimised programs.
+GROUPS_OF_OTHER_PARTS = ["purchases", "newest-release", "all-releases", "rehearsal"]
 BENCH_PARTS = [
     *["purchase", "peak", "refunds", "local", "delayed", "rate"],
     *["memory", "feeds", "millions", "extras", "reports"],
+]
+
+# The files of the checkers, as pathspecs of git. The crates that they share with the programs belong to the subject.
+NO_PAGES = ":!*.md"
+HARNESS = ["scripts/harness", NO_PAGES]
+SUITE = ["jepsen-style-tests", "api-server/testing", ":!jepsen-style-tests/*tests/*", NO_PAGES]
+# Its decoders are fed variants of these files.
+FUZZER = [*SUITE, "raft-store/core/tests/goldens", "docs/plan-companion.example.json"]
+PREVIOUS = "scripts/build/previous-release"
+BENCHMARKS = ["scripts/bench", "cluster/benchmarks", "raft-store/examples", PREVIOUS, *HARNESS]
+MATRIX = [
+    *["api-server/oracle", "api-server/testing", "api-server/tests/purchases", "api-server/tests/support"],
+    *["api-server/tests/system/door_page", "client/testkit", "cluster/testing", NO_PAGES],
 ]
 
 
@@ -60,6 +74,9 @@ class Part:
     builds: Sequence[Build] = ()
     # A condition that takes the built programs to test.
     probe: Condition | None = None
+    # Its results count until one of these two changes.
+    subject: Subject = field(kw_only=True)
+    checker: Sequence[str] = field(kw_only=True)
 
     def verdicts(self, tries: Sequence[Try]) -> list[Verdict]:
         return [verdict_of(of_piece(tries, self.name, piece.name)) for piece in self.pieces]
@@ -118,11 +135,11 @@ def fuzz(job: Job) -> list[Command]:
 
 
 def libfuzzer(_: Job) -> list[Command]:
-    return [Command(["scripts/libfuzzer", "--seconds", minimums.LIBFUZZER_SECONDS])]
+    return [Command(["scripts/system/libfuzzer", "--seconds", minimums.LIBFUZZER_SECONDS])]
 
 
 def sell_ticket(site: Site, programs: Path) -> Command:
-    return Command([sys.executable, "-P", "-m", "release.ticket", programs], {"PYTHONPATH": f"{site.checkout}/scripts"})
+    return Command([site.checkout / "scripts/harness/run", "release.ticket", programs])
 
 
 def ticket(job: Job) -> list[Command]:
@@ -134,19 +151,19 @@ def cargo_install(job: Job) -> list[Command]:
     folders = ["--root", job.scratch, "--target-dir", job.scratch / "build"]
     crates = ["rowlock-cluster", "rowlock-node", "rowlock-api-server"]
 
-    # The flags are those that docs/operate/install.md gives.
-    install = Command(
-        ["cargo", "install", "--locked", *source, *folders, *crates], {"RUSTFLAGS": "-C target-cpu=native"}
-    )
+    # The flags are those that docs/operate/install.md gives. This part tests manifests and not speed, so it does not
+    # optimise, and takes the RocksDB that is compiled already.
+    variables = {"RUSTFLAGS": "-C target-cpu=native", "CARGO_PROFILE_RELEASE_OPT_LEVEL": "0"}
+    install = Command(["scripts/build/cargo", "install", "--locked", *source, *folders, *crates], variables)
     return [install, sell_ticket(job.site, job.scratch / "bin")]
 
 
 def compat(release: str, job: Job) -> list[Command]:
-    return [Command(["scripts/compat/check", release, "--programs", job.site.programs], {"LONG": "1"})]
+    return [Command(["scripts/system/compat/check", release, "--programs", job.site.programs], {"SLICE": "1/1"})]
 
 
 def rehearsal(job: Job) -> list[Command]:
-    return [Command(["scripts/compat/rehearse", "--programs", job.site.programs])]
+    return [Command(["scripts/system/compat/rehearse", "--programs", job.site.programs])]
 
 
 def compat_pieces() -> list[Piece]:
@@ -156,19 +173,20 @@ def compat_pieces() -> list[Piece]:
 
 def machines(scenario: str, job: Job) -> list[Command]:
     programs = ["--package", job.site.package.deb, "--previous-programs", job.site.previous_release]
-    return [Command(["scripts/machines/check", *programs, "--only", f"^{scenario}/", "--keep-going"])]
+    return [Command(["scripts/system/machines/check", *programs, "--only", f"^{scenario}/", "--keep-going"])]
 
 
-def matrix(variables: dict[str, str], _: Job) -> list[Command]:
-    return [Command([*needs.MATRIX_TEST, "--", "--nocapture"], variables)]
+def matrix(number: int, _: Job) -> list[Command]:
+    return [Command([*needs.MATRIX_TEST, "--", "--nocapture"], {"SLICE": f"{number}/{MATRIX_SLICES}"})]
 
 
 def matrix_pieces() -> list[Piece]:
-    # With CELLS, the tests don't check that all routes are called and all known failures occur. The usual run does.
-    selections: dict[str, dict[str, str]] = {"usual": {}}
-    selections |= {product: {"LONG": "1", "CELLS": product} for product in PRODUCTS}
-    selections["others"] = {"LONG": "1", "CELLS": "!" + "|".join(PRODUCTS)}
-    return [Piece(name, partial(matrix, variables), verdicts.matrix) for name, variables in selections.items()]
+    return [Piece(str(number), partial(matrix, number), verdicts.matrix) for number in range(1, MATRIX_SLICES + 1)]
+
+
+def all_slices(_: Job) -> list[Command]:
+    """The runner remembers each group's pass itself, so it repeats only those whose inputs have changed."""
+    return [Command([".ci/check", *(f"--without={name}" for name in GROUPS_OF_OTHER_PARTS)], {"SLICE": "1/1"})]
 
 
 def compared_programs(site: Site) -> list[object]:
@@ -177,11 +195,13 @@ def compared_programs(site: Site) -> list[object]:
 
 def bench(part: str, job: Job) -> list[Command]:
     results = job.folder / "results.jsonl"
-    return [Command(["bash", "scripts/bench", "--only", part, *compared_programs(job.site), "--results", results])]
+    return [
+        Command(["bash", "scripts/bench/holds", "--only", part, *compared_programs(job.site), "--results", results])
+    ]
 
 
 def failover(part: str, job: Job) -> list[Command]:
-    return [Command(["scripts/bench-failover", "--only", part, *compared_programs(job.site)])]
+    return [Command(["scripts/bench/failover", "--only", part, *compared_programs(job.site)])]
 
 
 def with_programs(job: Job, *words: object) -> list[Command]:
@@ -189,14 +209,16 @@ def with_programs(job: Job, *words: object) -> list[Command]:
 
 
 def benchmark(name: str, purpose: str, builds: Sequence[Build] = ()) -> Part:
-    return Part(name, purpose, [Piece(WHOLE, lambda job: with_programs(job, f"scripts/{name}"))], builds=builds)
+    pieces = [Piece(WHOLE, lambda job: with_programs(job, f"scripts/bench/{name}"))]
+    return Part(f"bench-{name}", purpose, pieces, builds=builds, subject=Subject.PROGRAMS, checker=BENCHMARKS)
 
 
 def load(name: str, purpose: str) -> Part:
     def commands(job: Job) -> list[Command]:
         return with_programs(job, LOADS, "--only", name, "--result", job.folder / "results.json")
 
-    return Part(f"bench-{name}", purpose, [Piece(WHOLE, commands)], [needs.script(LOADS), needs.BENCH_TOOLS])
+    pieces, conditions = [Piece(WHOLE, commands)], [needs.script(LOADS), needs.BENCH_TOOLS]
+    return Part(f"bench-{name}", purpose, pieces, conditions, subject=Subject.PROGRAMS, checker=BENCHMARKS)
 
 
 def pieces_of(names: Sequence[str], commands: Callable[[str, Job], Sequence[Command]]) -> list[Piece]:
@@ -210,13 +232,24 @@ PARTS = [
         "an ordinary user unpacks the archive and sells a ticket",
         [Piece(WHOLE, ticket)],
         [needs.ordinary_user],
+        subject=Subject.PACKAGE,
+        checker=["scripts/release/ticket.py", *HARNESS],
     ),
-    Part("compat", "the records of all releases, and a rehearsal of this one's", compat_pieces(), [needs.tool("buf")]),
+    Part(
+        "compat",
+        "the records of all releases, and a rehearsal of this one's",
+        compat_pieces(),
+        [needs.tool("buf")],
+        subject=Subject.PROGRAMS,
+        checker=["scripts/system/compat", *HARNESS],
+    ),
     Part(
         "upgrade",
         "the rolling upgrade from the previous release, with a rollback",
         [Piece(WHOLE, upgrade, verdicts.upgrade, fresh_seed)],
         builds=[needs.SUITE, needs.PREVIOUS_RELEASE],
+        subject=Subject.PROGRAMS,
+        checker=[PREVIOUS, *SUITE],
     ),
     Part(
         "faults",
@@ -225,6 +258,8 @@ PARTS = [
         [needs.root, needs.FAULT_TOOLS],
         [needs.SUITE, needs.PREVIOUS_RELEASE],
         needs.every_fault_is_possible,
+        subject=Subject.PROGRAMS,
+        checker=[PREVIOUS, *SUITE],
     ),
     Part(
         "machines",
@@ -232,6 +267,8 @@ PARTS = [
         pieces_of(list(SCENARIOS), machines),
         [needs.root, needs.MACHINE_TOOLS, needs.same_programs_in_deb],
         [needs.PREVIOUS_RELEASE],
+        subject=Subject.PACKAGE,
+        checker=["scripts/system/machines", "scripts/system/compat", PREVIOUS, *HARNESS],
     ),
     Part(
         "power",
@@ -239,28 +276,57 @@ PARTS = [
         [Piece(WHOLE, power, verdicts.power, fresh_seed)],
         [needs.root, needs.FAULT_TOOLS],
         [needs.SUITE],
+        subject=Subject.SOURCE,
+        checker=SUITE,
     ),
     Part(
-        "fuzz", "damaged input for the decoders", [Piece(WHOLE, fuzz, verdicts.fuzz, fresh_seed)], builds=[needs.SUITE]
+        "fuzz",
+        "damaged input for the decoders",
+        [Piece(WHOLE, fuzz, verdicts.fuzz, fresh_seed)],
+        builds=[needs.SUITE],
+        subject=Subject.SOURCE,
+        checker=FUZZER,
     ),
     Part(
         "libfuzzer",
         "the parsers under libFuzzer",
         [Piece(WHOLE, libfuzzer)],
-        [needs.BUILD_TOOLS, needs.script("scripts/libfuzzer")],
+        [needs.BUILD_TOOLS, needs.script("scripts/system/libfuzzer")],
+        subject=Subject.SOURCE,
+        checker=["scripts/system/libfuzzer*", *FUZZER],
     ),
     Part(
         "simulation",
         "simulations with fresh seeds",
         [Piece(str(it + 1), simulation, verdicts.simulation, fresh_seed) for it in range(minimums.SIMULATION_PIECES)],
         builds=[needs.SUITE],
+        subject=Subject.SOURCE,
+        checker=SUITE,
     ),
-    Part("matrix", "the whole purchase matrix", matrix_pieces(), [needs.tool("node")], [needs.MATRIX]),
+    Part(
+        "matrix",
+        "the whole purchase matrix",
+        matrix_pieces(),
+        [needs.tool("node")],
+        [needs.MATRIX],
+        subject=Subject.SOURCE,
+        checker=MATRIX,
+    ),
     Part(
         "cargo-install",
         "the programs from `cargo install --git` sell a ticket",
         [Piece(WHOLE, cargo_install)],
         [needs.BUILD_TOOLS, needs.ordinary_user],
+        subject=Subject.SOURCE,
+        checker=["scripts/release/ticket.py", *HARNESS],
+    ),
+    Part(
+        "checks",
+        "every group of checks, with all its slices",
+        [Piece(WHOLE, all_slices)],
+        [needs.root, needs.LINT_TOOLS, needs.SYSTEM_TOOLS],
+        subject=Subject.SOURCE,
+        checker=["."],
     ),
     Part(
         "bench",
@@ -268,6 +334,8 @@ PARTS = [
         pieces_of(BENCH_PARTS, bench),
         [needs.BENCH_TOOLS],
         [needs.BENCHMARKS, needs.COMPARISON, needs.PREVIOUS_RELEASE],
+        subject=Subject.PROGRAMS,
+        checker=BENCHMARKS,
     ),
     Part(
         "bench-failover",
@@ -275,10 +343,12 @@ PARTS = [
         pieces_of(["idle", "load"], failover),
         [needs.BENCH_TOOLS],
         [needs.PREVIOUS_RELEASE],
+        subject=Subject.PROGRAMS,
+        checker=BENCHMARKS,
     ),
-    benchmark("bench-engine", "the client's CPU time for a hold", [needs.BENCHMARKS]),
-    benchmark("bench-backup", "a backup and its restore", [needs.BENCHMARKS]),
-    benchmark("bench-renewals", "offers of season renewals"),
+    benchmark("engine", "the client's CPU time for a hold", [needs.BENCHMARKS]),
+    benchmark("backup", "a backup and its restore", [needs.BENCHMARKS]),
+    benchmark("renewals", "offers of season renewals"),
     load("room", "a full waiting room"),
     load("search", "searches in a large catalogue"),
     load("hour", "an hour of sales"),

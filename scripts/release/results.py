@@ -1,4 +1,4 @@
-"""Stores the tries of one package, each in a folder `tries/NUMBER-PART-PIECE` with its `try.json` and its `log`."""
+"""Stores tries, each in a folder `tries/NUMBER-PART-PIECE` with its `try.json` and its `log`."""
 
 import contextlib
 import dataclasses
@@ -6,12 +6,13 @@ import enum
 import fcntl
 import json
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import NamedTuple
 
-from compat.errors import Failure
+from harness.errors import Failure
 
 from release.package import Package
 
@@ -30,13 +31,22 @@ class Verdict(enum.StrEnum):
     PASSED = "passed"
 
 
+class Key(NamedTuple):
+    """A try counts wherever both of these are the same."""
+
+    # A hash of the tested programs, source or package.
+    subject: str
+    # A hash of the files that test and judge it.
+    checker: str
+
+
 @dataclass(frozen=True)
 class Try:
     number: int
     part: str
     piece: str
-    # The SHA-256 of the package's archive.
-    package: str
+    subject: str
+    checker: str
     seed: int | None
     began: str
     verdict: Verdict = Verdict.RUNNING
@@ -55,38 +65,30 @@ class Results:
     # The folder with the results of all packages.
     root: Path
     package: Package
-
-    @property
-    def folder(self) -> Path:
-        return self.root / self.package.sha256
+    # The key of each part, for this package and this checkout.
+    keys: Mapping[str, Key]
 
     def folder_of(self, attempt: Try) -> Path:
-        return self.folder / "tries" / attempt.name
+        return self.root / "tries" / attempt.name
 
-    def require_same_deb(self) -> None:
-        """The folder's name covers only the archive."""
-        pinned = self.folder / "deb.sha256"
-        if pinned.exists() and pinned.read_text().strip() != self.package.deb_sha256:
-            raise Failure(
-                f"the results in {self.folder} are of this archive with another .deb: "
-                "name the package in its folder `package`, or another folder with --results"
-            )
-
-    def create(self) -> None:
-        self.folder.mkdir(parents=True, exist_ok=True)
-        write_durably(self.folder / "deb.sha256", self.package.deb_sha256)
+    def all_tries(self) -> list[Try]:
+        """Returns the tries of all packages, the oldest first."""
+        return sorted(map(read, self.root.glob(f"tries/*/{RECORD}")), key=lambda it: it.number)
 
     def tries(self) -> list[Try]:
-        """Returns all tries, the oldest first."""
-        tries = [read(file) for file in self.folder.glob(f"tries/*/{RECORD}")]
-        if foreign := [it for it in tries if it.package != self.package.sha256]:
-            raise Failure(f"{self.folder_of(foreign[0])} is the result of another package, {foreign[0].package}")
-        return sorted(tries, key=lambda it: it.number)
+        """Returns the tries that count for this package, the oldest first."""
+        return [it for it in self.all_tries() if self.keys.get(it.part) == (it.subject, it.checker)]
+
+    def superseded_violations(self) -> list[Try]:
+        """Returns the tries in which another version of a checker found a broken promise in the same subject."""
+        violated = [it for it in self.all_tries() if it.verdict is Verdict.VIOLATED and it.part in self.keys]
+        same_subject = [it for it in violated if it.subject == self.keys[it.part].subject]
+        return [it for it in same_subject if it.checker != self.keys[it.part].checker]
 
     def begin(self, part: str, piece: str, seed: int | None) -> Try:
-        number = max((it.number for it in self.tries()), default=0) + 1
+        number = max((it.number for it in self.all_tries()), default=0) + 1
         began = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
-        attempt = Try(number, part, piece, self.package.sha256, seed, began)
+        attempt = Try(number, part, piece, *self.keys[part], seed, began)
 
         self.folder_of(attempt).mkdir(parents=True, exist_ok=True)
         self.save(attempt)
@@ -97,7 +99,7 @@ class Results:
 
     def close_abandoned(self) -> None:
         """Marks the try of a check that was killed. The caller must hold the lock."""
-        for attempt in self.tries():
+        for attempt in self.all_tries():
             if attempt.verdict is Verdict.RUNNING:
                 self.save(dataclasses.replace(attempt, verdict=Verdict.INTERRUPTED, remark="the check was killed"))
 

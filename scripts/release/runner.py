@@ -6,9 +6,9 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from compat.errors import Failure
+from harness.errors import Failure
 
-from release import process, summary
+from release import keys, process, summary
 from release.needs import Build, Condition
 from release.parts import REPORT, Job, Part, Piece
 from release.results import LOG, Results, Try, Verdict, of_piece
@@ -91,6 +91,9 @@ class Runner:
     def run_piece(self, part: Part, piece: Piece) -> None:
         # Somebody may have gone on working in the checkout.
         self.site.require_checkout()
+        key = self.results.keys[part.name]
+        if key != keys.key_of(self.site.checkout, key.subject, part.checker):
+            raise Failure(f"the checker of {part.name} has changed since this check began: start it again")
 
         seed = seed_for(piece, of_piece(self.results.tries(), part.name, piece.name))
         attempt = self.results.begin(part.name, piece.name, seed)

@@ -6,12 +6,12 @@ import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
-from compat.errors import Failure
+from harness.errors import Failure
 
 from release.package import Package
 
 # These would change what a server does, or which cases a test runs. ROWLOCK_TOOLS only says where the tools are.
-IGNORED_VARIABLES = re.compile(r"ROWLOCK_(?!TOOLS$).*|ROCKSDB_.*|RUST_LOG|CELLS|LONG|STRICT|UPDATE")
+IGNORED_VARIABLES = re.compile(r"ROWLOCK_(?!TOOLS$).*|ROCKSDB_.*|RUST_LOG|CELLS|SLICE|STRICT|UPDATE")
 
 
 @dataclass(frozen=True)
@@ -20,7 +20,7 @@ class Site:
     # This folder belongs to the package alone.
     folder: Path
     package: Package
-    # The package's commit, abbreviated.
+    # The last commit that changed the package's programs, abbreviated.
     commit: str
 
     @property
@@ -50,16 +50,16 @@ class Site:
         return done.stdout.strip()
 
     def require_checkout(self) -> None:
-        """The checkers, the simulation and the matrix come from the checkout, so it must be the package's source."""
-        head = self.git("rev-parse", "HEAD")
-        if not head.startswith(self.commit):
+        """Test programs are built from the checkout, so it must have the source of the package's programs."""
+        last = self.attempt("scripts/build/last-change", "programs", "--format=%H").stdout.strip()
+        if not last.startswith(self.commit):
             raise Failure(
-                f"the package is of commit {self.commit}, but the checkout is at {head[: len(self.commit)]}: "
-                f"run `make package`, or `git switch --detach {self.commit}`"
+                f"the package's programs are of commit {self.commit}, but the checkout's are of "
+                f"{last[: len(self.commit)] or 'none'}: run `make package`, or `git switch --detach {self.commit}`"
             )
 
         if changed := self.git("diff", "--name-only", "HEAD").splitlines():
-            raise Failure(f"the checkout differs from the package's commit: commit or stash {', '.join(changed)}")
+            raise Failure(f"the checkout has changes: commit or stash {', '.join(changed)}")
 
 
 def programs_folder(folder: Path) -> Path:

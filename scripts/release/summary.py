@@ -44,7 +44,7 @@ def conclusion(parts: Sequence[Part], tries: Sequence[Try]) -> str:
 
     lines = [f"The package has not passed: {len(open_parts)} of {len(parts)} parts are open."]
     if violated := [part.name for part in parts if part.verdict(tries) is Verdict.VIOLATED]:
-        lines.append(f"It has broken a promise in {', '.join(violated)}. That takes a fix and a new package.")
+        lines.append(f"It has broken a promise in {', '.join(violated)}. Fix the programs, or a checker that is wrong.")
     if failed := [part.name for part in parts if part.verdict(tries) is Verdict.FAILED]:
         lines.append(f"To repeat what has failed, add: {' '.join(f'--again {name}' for name in failed)}")
     return "\n".join(lines)
@@ -54,7 +54,9 @@ def of_package(results: Results, parts: Sequence[Part], with_tries: bool) -> str
     package, tries = results.package, results.tries()
     files = f"{package.sha256}  {package.archive.name}\n{package.deb_sha256}  {package.deb.name}"
 
-    sections = [f"{files}\nResults: {results.folder}"]
+    sections = [f"{files}\nResults: {results.root}"]
     if with_tries and tries:
         sections.append(of_tries(tries))
+    if superseded := [it.name for it in results.superseded_violations()]:
+        sections.append(f"A checker that has changed since found a broken promise here: {', '.join(superseded)}.")
     return "\n\n".join([*sections, of_parts(parts, tries), conclusion(parts, tries)])

@@ -1,6 +1,6 @@
 """Starts a playground as an ordinary user, as docs/operate/install.md says, and buys a ticket from it.
 
-    python3 -m release.ticket ARCHIVE|FOLDER
+    scripts/harness/run release.ticket ARCHIVE|FOLDER
 
 A folder must have the three programs. If root runs this, the user is `nobody`.
 """
@@ -15,12 +15,12 @@ import tempfile
 from dataclasses import dataclass
 from pathlib import Path
 
-from compat import ports
-from compat.api import Api, exchange
-from compat.errors import Failure
-from compat.playground import Playground
-from compat.programs import NAMES, RUN_TIMEOUT, Programs
-from compat.timing import wait_for
+from harness import ports
+from harness.api import Api, exchange
+from harness.errors import Failure
+from harness.playground import Playground
+from harness.programs import NAMES, RUN_TIMEOUT, Programs
+from harness.timing import wait_for
 
 USER = "nobody"
 

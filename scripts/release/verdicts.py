@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple, TypeAlias
 
-from compat.values import JsonObject
+from harness.values import JsonObject
 
 from release import minimums
 from release.results import Verdict

@@ -4,7 +4,7 @@ inputs:
   cache:
     description: >-
       Name of a cache for dependencies and tools, which is saved if the job succeeds. Without a name, nothing is cached.
-      End such a job with .ci/clean-own-crates, which keeps the cache small.
+      End such a job with .github/actions/set-up/clean-own-crates, which keeps the cache small.
     default: ""
 runs:
   using: composite
@@ -18,7 +18,6 @@ runs:
     - name: Install the toolchain of rust-toolchain.toml
       run: rustup toolchain install
       shell: bash
-    # The jobs call make, which builds in the clone. `.ci/run` would build in ~/.cache/rowlock instead.
     - if: inputs.cache
       uses: actions/cache@v5
       with:
@@ -30,10 +29,10 @@ runs:
           target/debug/.fingerprint
           target/debug/build
           target/debug/deps
-        key: ${{ inputs.cache }}-${{ runner.arch }}-${{ hashFiles('rust-toolchain.toml', '.cargo/*', '.ci/tools/*') }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', '.ci/*/Cargo.toml', 'scripts/comparison/Cargo.*') }}
+        key: ${{ inputs.cache }}-${{ runner.arch }}-${{ hashFiles('rust-toolchain.toml', '.cargo/*', '.ci/tools/*') }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', '.ci/*/Cargo.toml', 'scripts/bench/comparison/Cargo.*') }}
         # After a change of some dependencies, the others are still good.
         restore-keys: ${{ inputs.cache }}-${{ runner.arch }}-${{ hashFiles('rust-toolchain.toml', '.cargo/*', '.ci/tools/*') }}-
     - name: Take none of our own crates from the cache
       if: inputs.cache
-      run: .ci/clean-own-crates
+      run: .github/actions/set-up/clean-own-crates
       shell: bash

@@ -16,7 +16,7 @@ use api_payments::stripe::STRIPE_URL;
 
 /// The HTTP server of a Rowlock cluster.
 #[derive(Clone, Debug, clap::Parser)]
-#[command(name = "rowlock-api", version = crate::version::BUILD.text)]
+#[command(name = "rowlock-api", version = rowlock_proto::build::text())]
 pub struct Config {
     /// TOML file with settings, named like these flags. Flags override the environment, which
     /// overrides the file.

@@ -2,6 +2,9 @@
 
 use std::collections::BTreeSet;
 use std::env;
+use std::sync::LazyLock;
+
+use rowlock_testing::slices::{self, Slice};
 
 use crate::cell::{Cell, Channel, Entry, Operation, Product, Recovery, State, Version};
 use crate::outcome::{self, Outcome};
@@ -60,8 +63,13 @@ pub(crate) fn is_partial() -> bool {
     env::var_os("CELLS").is_some()
 }
 
-pub(crate) fn is_long() -> bool {
-    env::var_os("LONG").is_some()
+/// True if the cell shows every code at every door. To save time, the usual cells leave out what cards have proven.
+pub(crate) fn is_thorough(cell: Cell) -> bool {
+    static USUAL: LazyLock<BTreeSet<Cell>> = LazyLock::new(|| {
+        let interrupted = usual_interrupted(&all_interrupted());
+        pairwise(&possible_cells(None)).into_iter().chain(interrupted).collect()
+    });
+    Slice::given().is_some() && (slices::is_whole() || !USUAL.contains(&cell))
 }
 
 pub(crate) fn matrix() -> Vec<Cell> {
@@ -73,25 +81,32 @@ pub(crate) fn matrix() -> Vec<Cell> {
 }
 
 pub(crate) fn interrupted() -> Vec<Cell> {
-    let all = Recovery::ALL.iter().flat_map(|recovery| possible_cells(Some(*recovery)));
-    let all: Vec<Cell> = all.filter(|cell| cell.matches(INTERRUPTED_LONG)).collect();
+    let all = all_interrupted();
+    select(&usual_interrupted(&all), &all)
+}
 
-    let usual: Vec<Cell> = INTERRUPTED.iter().flat_map(|pattern| matching(&all, pattern)).collect();
-    select(&usual, &all)
+fn all_interrupted() -> Vec<Cell> {
+    let all = Recovery::ALL.iter().flat_map(|recovery| possible_cells(Some(*recovery)));
+    all.filter(|cell| cell.matches(INTERRUPTED_LONG)).collect()
+}
+
+fn usual_interrupted(all: &[Cell]) -> Vec<Cell> {
+    INTERRUPTED.iter().flat_map(|pattern| matching(all, pattern)).collect()
 }
 
 fn matching(cells: &[Cell], pattern: &str) -> Vec<Cell> {
     cells.iter().copied().filter(|cell| cell.matches(pattern)).collect()
 }
 
-/// Applies `LONG` and `CELLS`. A full name selects its cell even if a usual run lacks it.
+/// Applies `SLICE` and `CELLS`. A full name selects its cell even if a usual run lacks it.
 fn select(usual: &[Cell], all: &[Cell]) -> Vec<Cell> {
-    let planned = if is_long() { all } else { usual };
-    let Ok(patterns) = env::var("CELLS") else { return planned.to_vec() };
+    // Every slice has the usual cells too, so that it calls all routes and shows all known failures.
+    let planned = slices::with_usual(all.iter().copied(), usual);
+    let Ok(patterns) = env::var("CELLS") else { return planned };
 
     let patterns: Vec<&str> = patterns.split(',').collect();
     let mut selected = named(all, &patterns);
-    selected.extend(patterns.iter().flat_map(|pattern| matching(planned, pattern)));
+    selected.extend(patterns.iter().flat_map(|pattern| matching(&planned, pattern)));
     selected.sort_unstable();
     selected.dedup();
     selected

@@ -19,6 +19,7 @@ use futures_util::future::LocalBoxFuture;
 use rowlock_client::CLUSTER;
 use rowlock_client::key::request_key;
 use rowlock_client::types::{BookingId, BookingState, DirectSale, Tender};
+use rowlock_testing::slices;
 use serde_json::json;
 
 use crate::crash_points::{CrashPoint, CrashingProvider, ProviderFault};
@@ -357,13 +358,18 @@ impl Bank for Psp {
     }
 }
 
-/// Runs all combinations with a provider. Returns how many there were.
+/// Runs all combinations with a provider, or with [`FaultCount::More`] their `SLICE`. Returns how many there were.
 pub(crate) async fn over_all(bank: &impl Bank, stories: &[Scenario], trouble: FaultCount) -> u32 {
     let all = [Meanwhile::Nothing, Meanwhile::Cancelled, Meanwhile::Resold];
     let disturbed = match trouble {
         FaultCount::OneCrash => &all[..1],
         FaultCount::More => &all[..],
     };
+    let provider_faults = match trouble {
+        FaultCount::OneCrash => PROVIDER_FAULTS.to_vec(),
+        FaultCount::More => slices::or_usual(PROVIDER_FAULTS, PROVIDER_FAULTS),
+    };
+
     let mut runs = 0;
     for &scenario in stories {
         for apart in [true, false] {
@@ -371,7 +377,7 @@ pub(crate) async fn over_all(bank: &impl Bank, stories: &[Scenario], trouble: Fa
                 let goes_on = trouble == FaultCount::More && meanwhile == Meanwhile::Nothing;
                 // The next server's work depends on what it finds: it goes on from each find once.
                 let mut finds = BTreeSet::new();
-                for faults in PROVIDER_FAULTS {
+                for &faults in &provider_faults {
                     for dies_at in 0.. {
                         assert!(dies_at < POINTS_MAX, "a payment without an end");
                         let case =

@@ -97,8 +97,9 @@ struct Chromium {
 impl Chromium {
     async fn start(options: &[&str]) -> Self {
         let profile = tempfile::tempdir().unwrap();
-        let mut process =
-            Process::start(Command::new("../.ci/browser").arg(profile.path()).args(options));
+        let mut process = Process::start(
+            Command::new("../.ci/servers/browser").arg(profile.path()).args(options),
+        );
         let address_in = |log: &str| {
             Some(log.split_once("DevTools listening on ")?.1.split_once('\n')?.0.to_owned())
         };

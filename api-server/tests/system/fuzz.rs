@@ -4,17 +4,18 @@
 use api_app::tokens::Role;
 use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue, Method, Request, header};
+use rowlock_testing::slices;
 use serde_json::{Value, json};
 
 use crate::harness::Reply;
 use crate::route_cases::{RouteCase, route_cases};
 use crate::world::World;
 
+/// For each seed.
 const REQUESTS: usize = 1_000;
-/// With `LONG=1`.
-const REQUESTS_LONG: usize = 10_000;
 const MEDIA_TYPE: &str = "application/problem+json";
-const SEED: u64 = 20_261_201;
+const FIRST_SEED: u64 = 20_261_201;
+const SEEDS: u64 = 10;
 
 /// SplitMix64: the same run every time, whatever the versions of dependencies.
 struct Dice(u64);
@@ -282,11 +283,16 @@ fn complaint(bad: &Bad, reply: &Reply, changed: bool) -> Option<&'static str> {
 
 #[tokio::test]
 async fn bad_requests_break_nothing_and_change_nothing() {
-    let requests = if std::env::var_os("LONG").is_some() { REQUESTS_LONG } else { REQUESTS };
-    let (mut dice, cases) = (Dice(SEED), route_cases());
+    for seed in slices::or_usual(FIRST_SEED..FIRST_SEED + SEEDS, [FIRST_SEED]) {
+        Box::pin(send_bad_requests(seed)).await;
+    }
+}
+
+async fn send_bad_requests(seed: u64) {
+    let (mut dice, cases) = (Dice(seed), route_cases());
     let (mut sent, mut refused, mut complaints) = (0, 0, Vec::new());
     let mut world = World::new().await;
-    while sent < requests {
+    while sent < REQUESTS {
         let case = dice.one(&cases);
         let bad = Bad::of(&mut dice, case, &world);
         let Some(request) = bad.request() else { continue };
@@ -307,6 +313,11 @@ async fn bad_requests_break_nothing_and_change_nothing() {
             world = World::new().await;
         }
     }
-    assert!(complaints.is_empty(), "{} of {sent}:\n{}", complaints.len(), complaints.join("\n"));
-    assert!(refused > requests / 2, "only {refused} of {sent} were refused");
+    assert!(
+        complaints.is_empty(),
+        "seed {seed}, {} of {sent}:\n{}",
+        complaints.len(),
+        complaints.join("\n")
+    );
+    assert!(refused > REQUESTS / 2, "only {refused} of {sent} were refused");
 }

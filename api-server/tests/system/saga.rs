@@ -1,13 +1,17 @@
 //! P6 over all combinations of crashes and provider faults, which `support/saga.rs` describes.
 
+use rowlock_testing::slices;
+
 use crate::psp::Psp;
-use crate::support::saga::{FaultCount, Scenario, over_all};
+use crate::support::saga::{FaultCount, PROVIDER_FAULTS, Scenario, over_all};
 
 async fn told(scenario: Scenario) {
     let psp = Psp::start().await.unwrap();
     let combinations = over_all(&psp, &[scenario], FaultCount::More).await;
+
     // Fewer would mean that servers do not die where they should.
-    assert!(combinations > 250, "only {combinations} combinations");
+    let share = slices::or_usual(PROVIDER_FAULTS, PROVIDER_FAULTS).len();
+    assert!(combinations as usize > 50 * share, "only {combinations} combinations");
 }
 
 #[tokio::test]

@@ -2,9 +2,12 @@
 
 /// Ends the process as a kill does, the first time that any run passes this point. The variable names a file with the
 /// points that were passed.
-#[cfg(feature = "fault-injection")]
 #[expect(clippy::exit, reason = "no destructor may run")]
 pub(crate) fn pass(point: &str) {
+    if !rowlock_proto::build::HAS_TEST_HOOKS {
+        return;
+    }
+
     let Some(path) = std::env::var_os("ROWLOCK_KILL_POINTS") else { return };
     let passed = std::fs::read_to_string(&path).unwrap_or_default();
 
@@ -14,6 +17,3 @@ pub(crate) fn pass(point: &str) {
         std::process::exit(137);
     }
 }
-
-#[cfg(not(feature = "fault-injection"))]
-pub(crate) const fn pass(_: &str) {}

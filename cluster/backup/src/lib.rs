@@ -114,10 +114,8 @@ fn first_cluster_version() -> u32 {
 
 impl Manifest {
     pub fn new(cluster: String, began: Timestamp, shards: Vec<Shard>) -> Self {
-        let (version, commit) = (
-            rowlock_cluster_base::version::BUILD.version.to_owned(),
-            rowlock_cluster_base::version::BUILD.commit.to_owned(),
-        );
+        let (version, commit) =
+            (rowlock_proto::build::VERSION.to_owned(), rowlock_proto::build::commit().to_owned());
         Self {
             format: FORMAT_FIRST,
             version,

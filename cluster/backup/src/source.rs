@@ -250,8 +250,9 @@ fn latest<'a>(catalog: &'a Catalog, newest: &'a Backup, args: &Args) -> anyhow::
     );
     check_gaps(catalog, &Vec::from_iter(choice.estimates()), args)?;
     ensure!(args.at.is_none() || choice.archive.is_some(), restorable(catalog));
-    #[cfg(feature = "fault-injection")]
-    if std::env::var("ROWLOCK_INJECTED_BUG").is_ok_and(|bug| bug == "restore-cut-at-slowest") {
+    if rowlock_proto::build::HAS_TEST_HOOKS
+        && std::env::var("ROWLOCK_INJECTED_BUG").is_ok_and(|bug| bug == "restore-cut-at-slowest")
+    {
         let mut choice = choice;
         choice.at = choice.ends().iter().map(|end| end.until).min();
         return Ok(choice);

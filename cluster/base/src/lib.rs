@@ -11,4 +11,3 @@ pub mod signals;
 pub mod socket;
 pub mod table;
 pub mod units;
-pub mod version;

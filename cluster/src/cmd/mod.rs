@@ -48,7 +48,7 @@ use self::output::{Output, REPORTER};
 const SERVICE_FILES_MIN: u64 = 1_024;
 
 #[derive(Clone, Debug, clap::Parser)]
-#[command(name = "rowctl", version = rowlock_cluster_base::version::BUILD.text, about = "Runs, checks and loads Rowlock clusters")]
+#[command(name = "rowctl", version = rowlock_proto::build::text(), about = "Runs, checks and loads Rowlock clusters")]
 pub struct Cli {
     /// Format of results: `table` for people, or `json` with one line for each result.
     #[arg(long, global = true, value_enum, default_value_t)]

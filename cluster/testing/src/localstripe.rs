@@ -19,7 +19,7 @@ pub struct Localstripe {
 
 impl Localstripe {
     pub fn start(http: reqwest::Client) -> Self {
-        let mut process = Process::start(&mut Command::new("../.ci/localstripe"));
+        let mut process = Process::start(&mut Command::new("../.ci/servers/localstripe"));
         let port = process.ready(|it| it.stdout.ends_with('\n')).stdout;
         Self { url: format!("http://127.0.0.1:{}", port.trim()), http, _process: process }
     }

@@ -30,9 +30,9 @@ fn old_playground_keeps_its_version_until_it_is_finalised_with_all_nodes_up() {
     let status = cluster.json("upgrade status");
     assert_eq!((&status["stage"], &status["cluster_version"]), (&"ready".into(), &1.into()));
     assert_eq!(status["can_go_back"], true);
-    let build = rowlock_cluster_base::version::BUILD;
-    assert_eq!(cluster.json("status")["nodes"][0]["version"], build.version);
-    assert!(rowctl(&["--version"]).stdout.contains(build.commit));
+    rowlock_proto::name_commit!();
+    assert_eq!(cluster.json("status")["nodes"][0]["version"], rowlock_proto::build::VERSION);
+    assert!(rowctl(&["--version"]).stdout.contains(rowlock_proto::build::commit()));
 
     cluster.kill(3);
     cluster.run("upgrade finalize").exits(1).notes("node 3 does not answer");

@@ -16,7 +16,7 @@ use crate::support::playground::{Playground, free_ports};
 use crate::support::shop::{Shop, event, text};
 
 fn ask(query: &str) -> Vec<Value> {
-    run(Command::new("../.ci/duckdb").arg(query)).exits(0).json_lines()
+    run(Command::new("../.ci/servers/duckdb").arg(query)).exits(0).json_lines()
 }
 
 /// Minor units as the API writes them.

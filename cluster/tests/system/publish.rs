@@ -22,7 +22,7 @@ use crate::support::{Rowctl, scrape};
 
 /// Starts a message broker, and waits until it listens at `port`.
 fn start_broker(args: &[&str], port: u16) -> Process {
-    let mut broker = Process::start(Command::new("../.ci/message-broker").args(args));
+    let mut broker = Process::start(Command::new("../.ci/servers/message-broker").args(args));
     broker.ready(|_| TcpStream::connect(("127.0.0.1", port)).is_ok());
     broker
 }
@@ -56,7 +56,7 @@ impl Nats {
 }
 
 fn read_back(args: &[&str]) -> Vec<Value> {
-    run(Command::new("../.ci/message-consumer").args(args)).exits(0).json_lines()
+    run(Command::new("../.ci/servers/message-consumer").args(args)).exits(0).json_lines()
 }
 
 /// Files for `rowctl feed republish`, which needs no cluster: events, secrets and certificates.

@@ -2,12 +2,12 @@
 
 use std::process::Command;
 
-use rowlock_testing::run;
+use rowlock_testing::{run, slices};
 
 use crate::support::playground::Playground;
 
 /// The administrator may call every operation, so that role gets the one random request that each operation is sent.
-/// `LONG=1` sends more, also as a customer, and tries each boundary value and chains of calls.
+/// `SLICE=1/1` sends more, also as a customer, and tries each boundary value and chains of calls.
 const USUAL_OPTIONS: [&str; 4] = ["--max-examples", "1", "--phases", "examples,fuzzing"];
 
 #[test]
@@ -17,13 +17,15 @@ fn a_server_answers_as_its_document_says_and_outlives_all_that_is_wrong() {
     let token = cluster.token("admin", "schema");
 
     let url = format!("http://127.0.0.1:{}", cluster.http);
-    let is_long = std::env::var_os("LONG").is_some();
-    let (roles, options): (&[&str], &[&str]) =
-        if is_long { (&["admin", "customer"], &[]) } else { (&["admin"], &USUAL_OPTIONS) };
+    let (roles, options): (&[&str], &[&str]) = if slices::is_whole() {
+        (&["admin", "customer"], &[])
+    } else {
+        (&["admin"], &USUAL_OPTIONS)
+    };
 
     // Each role has an event, bookings and tickets of its own.
     for &role in roles {
-        run(Command::new("../.ci/schemathesis").args([&url, &token, role]).args(options))
+        run(Command::new("../.ci/servers/schemathesis").args([&url, &token, role]).args(options))
             .exits(0)
             .says("Tested:");
     }

@@ -52,7 +52,7 @@ const FOLLOWED_MAX: Duration = Duration::from_secs(120);
 const FINAL_READS_MAX: Duration = Duration::from_secs(120);
 /// Reason why there is no rolling upgrade.
 pub const NO_OLD_PROGRAMS: &str =
-    "the previous release is not built: run scripts/previous-release, or give --old-programs";
+    "the previous release is not built: run scripts/build/previous-release, or give --old-programs";
 /// Limit on how often a request that changes something is sent.
 const SENT_MAX: u32 = 4;
 

@@ -37,7 +37,7 @@ use crate::tools::{Tool, Tools};
 /// Below the range of ports that the system gives to outgoing connections: a port in that range could be taken while
 /// its node is down, even by a connection to itself.
 const PORT_MIN: u16 = 18_000;
-/// The ports of `scripts/compat/check` begin here, and it runs beside the tests.
+/// The ports of `scripts/system/compat/check` begin here, and it runs beside the tests.
 const PORT_MAX: u16 = 28_000;
 /// More ports than one run takes.
 const RECENT_PORTS: usize = 1_000;

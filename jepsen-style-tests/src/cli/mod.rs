@@ -59,7 +59,7 @@ pub const RUN_MIN: Duration = Duration::from_secs(8);
 #[derive(Debug, Parser)]
 #[command(
     name = "rowlock-jepsen",
-    version = crate::BUILD.text,
+    version = rowlock_proto::build::text(),
     about = "Breaks a Rowlock cluster and checks its answers"
 )]
 pub struct Args {
@@ -141,7 +141,7 @@ pub struct RunArgs {
     #[arg(long)]
     no_tls: bool,
     /// Folder with the previous release's rowlock-node and rowlock-api, for the fault rolling-upgrade. Unless given,
-    /// the one that scripts/previous-release builds.
+    /// the one that scripts/build/previous-release builds.
     #[arg(long, value_name = "DIR", value_parser = programs)]
     old_programs: Option<Programs>,
     /// Lists the workloads and faults, marks faults that this machine can't inject, and exits.
@@ -512,7 +512,7 @@ fn probe(data: &Path, spaces: &Result<(), String>) -> anyhow::Result<Tools> {
     let tools = Tools::probe(data, spaces);
     let missing = Tool::ALL.iter().filter(|tool| !tools.has(**tool));
     for tool in missing {
-        tracing::warn!(%tool, "a tool is missing; install it with scripts/jepsen-tools");
+        tracing::warn!(%tool, "a tool is missing; install it with .ci/tools/install jepsen");
     }
     Ok(tools)
 }

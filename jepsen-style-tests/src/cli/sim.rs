@@ -9,9 +9,10 @@ use rowlock_jepsen_sim::choice::{Choice, Load};
 use rowlock_jepsen_sim::injected::{self, InjectedBug};
 use rowlock_jepsen_sim::variant::Variant;
 use rowlock_jepsen_sim::{self as sim, Kind, Sweep, Swept};
+use rowlock_proto::build::HAS_TEST_HOOKS;
 
 const SEEDS_DEFAULT: u64 = 100;
-const NO_INJECTED_BUGS: &str = "this build lacks the Cargo feature fault-injection. Run `make test`, and use target/debug/rowlock-jepsen";
+const NO_INJECTED_BUGS: &str = "an optimised build has no injected bugs. Run `cargo build`, and use target/debug/rowlock-jepsen";
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -119,7 +120,7 @@ fn steps(text: &str) -> Result<Steps, std::num::ParseIntError> {
 }
 
 fn injected_bug(name: &str) -> Result<&'static InjectedBug, &'static str> {
-    if !injected::IS_AVAILABLE {
+    if !HAS_TEST_HOOKS {
         return Err(NO_INJECTED_BUGS);
     }
     InjectedBug::named(name).ok_or("there is no such bug. `rowlock-jepsen sim --list` names them")
@@ -166,7 +167,7 @@ pub(super) fn show_kinds() -> ExitCode {
     let mut text =
         format!("Workloads:\n{workloads}\n\nFaults:\n{faults}\n\nVariants:\n{variants}\n");
 
-    if injected::IS_AVAILABLE {
+    if HAS_TEST_HOOKS {
         text.push_str("\nBugs to inject:\n");
         for InjectedBug { name, effect, .. } in injected::BUGS {
             text.push_str(&format!("{name:<27} {effect}\n"));

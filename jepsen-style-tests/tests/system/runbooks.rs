@@ -13,6 +13,7 @@ use rowlock_jepsen_real::nemesis::runbooks::{Site, lost_majority};
 use rowlock_jepsen_real::nemesis::schedule::Step;
 use rowlock_jepsen_real::supervisor::{Cluster, Layout, sibling};
 use rowlock_jepsen_real::tools::Tools;
+use rowlock_testing::slices;
 
 async fn start(dir: &Path, history: &Path, clock: Clock) -> (Cluster, Site) {
     let layout = Layout {
@@ -58,9 +59,8 @@ async fn p1_node_that_lost_synced_writes_sells_no_seat_twice() {
     let kinds = [(Kind::LostWal, 3), (Kind::LostManifest, 2), (Kind::OldCopy, 2)];
     let losses =
         kinds.into_iter().flat_map(|(kind, count)| (0..count).map(move |pick| (kind, pick)));
-    let losses_max = if std::env::var_os("LONG").is_some() { usize::MAX } else { 1 };
 
-    for (kind, pick) in losses.take(losses_max) {
+    for (kind, pick) in slices::or_usual(losses, [(Kind::LostWal, 0)]) {
         let mut steps = vec![Step { kind, at: Duration::ZERO, lasts: Duration::ZERO, pick }];
         let played = nemesis::play(&mut cluster, &site, &mut steps, clock).await;
         let is_sound = played.findings.is_empty() && played.missed.is_empty();
@@ -96,8 +96,7 @@ async fn take_over_ends_well_after_a_second_fault() {
     site.accompanying = vec![Kind::KillInTakeOver];
 
     // The pick decides in which phase the node is killed.
-    let picks = if std::env::var_os("LONG").is_some() { 6 } else { 1 };
-    for pick in 0..picks {
+    for pick in slices::or_usual(0..6, [0]) {
         let kind = Kind::TakeOver;
         let mut steps = vec![Step { kind, at: Duration::ZERO, lasts: Duration::ZERO, pick }];
         let played = nemesis::play(&mut cluster, &site, &mut steps, clock).await;

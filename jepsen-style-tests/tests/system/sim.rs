@@ -1,31 +1,26 @@
 //! Simulated clusters keep their promises over many seeds.
 
 use rowlock_jepsen_sim::parts::Part;
-use rowlock_jepsen_sim::sweep::sweep_listed;
+use rowlock_jepsen_sim::sweep::{Swept, sweep_listed};
 use rowlock_jepsen_sim::{Plan, Sweep, simulate, sweep};
+use rowlock_testing::slices;
 
 use crate::machine;
 
 /// Enough seeds for every kind of fault. `make jepsen` sweeps more.
 const SEEDS: u64 = 30;
-/// Without `LONG=1`, only these run. They have every kind of fault, and every variant of the others. To choose again, read
-/// the plans with `rowlock-jepsen sim --seed N --plan`.
+/// These have every kind of fault, and every variant of the others. To choose again, read the plans with
+/// `rowlock-jepsen sim --seed N --plan`.
 const USUAL_SEEDS: [u64; 11] = [1, 3, 10, 13, 14, 15, 17, 19, 22, 23, 29];
 const OFFICE_SEEDS: u64 = 12;
 const SHOP_SEEDS: u64 = 6;
 const TINY_CACHE_SEEDS: u64 = 6;
 
-fn is_long() -> bool {
-    std::env::var_os("LONG").is_some()
-}
-
-/// Returns the seeds to run: all with `LONG=1`, and otherwise the first third.
+/// Returns the `SLICE` of these seeds, or else their first third.
 fn selected(all: impl IntoIterator<Item = u64>) -> Vec<u64> {
-    let mut seeds = Vec::from_iter(all);
-    if !is_long() {
-        seeds.truncate(seeds.len().div_ceil(3));
-    }
-    seeds
+    let all = Vec::from_iter(all);
+    let usual = all[..all.len().div_ceil(3)].to_vec();
+    slices::or_usual(all, usual)
 }
 
 /// The general sweep runs each part in some seeds only.
@@ -49,20 +44,37 @@ fn p3_rows_of_users_survive_faults_while_they_are_evicted_all_the_time() {
     assert!(counts.loads.min(counts.evictions) > 100 * seeds, "{counts:?}");
 }
 
-#[test]
-fn p1_p2_p3_p4_p5_p6_hold_over_simulated_faults() {
+/// Simulates the seeds, and requires that they keep all promises. Returns what happened in them.
+fn sweep_cleanly(seeds: &[u64]) -> Swept {
     let _machine = machine::beside_others();
     let folder = tempfile::tempdir().unwrap();
-    let seeds = if is_long() { Vec::from_iter(1..=SEEDS) } else { USUAL_SEEDS.to_vec() };
     let options = Sweep { jobs: 2, ..Sweep::new(1, SEEDS, folder.path().to_owned()) };
-    let swept = sweep_listed(&options, &seeds).unwrap();
+
+    let swept = sweep_listed(&options, seeds).unwrap();
     assert_eq!(swept.verdict.failures, []);
+    assert_eq!(swept.traces.len(), seeds.len());
+    swept
+}
+
+#[test]
+fn p1_p2_p3_p4_p5_p6_hold_over_simulated_faults() {
+    let others: Vec<u64> = (1..=SEEDS).filter(|seed| !USUAL_SEEDS.contains(seed)).collect();
+    let seeds = slices::or_usual(others.iter().copied(), [others[0]]);
+
+    let operations = sweep_cleanly(&seeds).verdict.operations;
+    assert!(operations > 100 * seeds.len(), "{operations} operations");
+}
+
+#[test]
+fn promises_hold_under_every_kind_of_fault() {
+    let swept = sweep_cleanly(&USUAL_SEEDS);
+
     assert_eq!(swept.verdict.not_run, Vec::<String>::new(), "every kind of fault happened");
     assert!(swept.verdict.faults.contains_key("rolling-upgrade"));
     let variants: Vec<&str> = swept.verdict.variants.keys().copied().collect();
     assert_eq!(variants, ["lasting-fault", "lost-writes", "skip-days", "small-limits", "zones"]);
-    let count = seeds.len();
-    assert_eq!(swept.traces.len(), count);
+
+    let count = USUAL_SEEDS.len();
     let operations = swept.verdict.operations;
     assert!(operations > 500 * count, "{operations} operations");
     assert!(swept.charges > 5 * count as u64 / 2, "{} charges", swept.charges);

@@ -3,28 +3,28 @@
 
 use std::process::Command;
 
-use rowlock_testing::run;
+use rowlock_testing::{run, slices};
 use serde_json::Value;
 
 use crate::machine;
 
 const CUTS: u64 = 5;
 const FLIPS: u64 = 80;
+/// For each decoder and seed.
 const INPUTS: u64 = 1_000;
-/// With `LONG=1`.
-const INPUTS_LONG: u64 = 4_000;
+const SEEDS: [u64; 4] = [7, 8, 9, 10];
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_rowlock-jepsen");
 
-fn report(mut program: Command, args: &[&str]) -> Value {
+fn report(mut program: Command, seed: u64, args: &[&str]) -> Value {
     let _machine = machine::beside_others();
-    run(program.args(args).args(["--seed", "7", "--output", "json"])).exits(0).json()
+    run(program.args(args).args(["--seed", &seed.to_string(), "--output", "json"])).exits(0).json()
 }
 
 #[test]
 fn p3_what_was_acknowledged_survives_power_cuts_and_no_wrong_bit_is_overlooked() {
     let args = ["power", "--cuts", &CUTS.to_string(), "--flips", &FLIPS.to_string()];
-    let report = report(Command::new(PROGRAM), &args);
+    let report = report(Command::new(PROGRAM), SEEDS[0], &args);
     let shipped = &report["modes"]["shipped"];
     let not_run = report["not_run"].as_array().unwrap();
     // A user namespace would not do: it can't mount ext4.
@@ -41,7 +41,7 @@ fn p3_what_was_acknowledged_survives_power_cuts_and_no_wrong_bit_is_overlooked()
 fn power_cuts_without_the_right_to_mount_are_reported_as_not_run() {
     let mut unprivileged = Command::new("setpriv");
     unprivileged.args(["--bounding-set=-sys_admin", "--inh-caps=-sys_admin", PROGRAM]);
-    let report = report(unprivileged, &["power", "--cuts", "1", "--flips", "1"]);
+    let report = report(unprivileged, SEEDS[0], &["power", "--cuts", "1", "--flips", "1"]);
     let [reason] = report["not_run"].as_array().unwrap().as_slice() else { panic!("{report:#}") };
     let reason = reason.as_str().unwrap();
     assert!(reason.starts_with("power cuts: ") && reason.contains("EPERM"), "{reason}");
@@ -50,12 +50,14 @@ fn power_cuts_without_the_right_to_mount_are_reported_as_not_run() {
 
 #[test]
 fn no_decoder_falls_over_what_it_is_fed() {
-    let inputs = if std::env::var_os("LONG").is_some() { INPUTS_LONG } else { INPUTS };
-    let args = ["fuzz", "--seconds", "20", "--inputs", &inputs.to_string()];
-    let report = report(Command::new(PROGRAM), &args);
-    let targets = report["targets"].as_object().unwrap();
-    assert!(targets.len() > 12, "{report:#}");
-    for (name, outcome) in targets {
-        assert!(outcome["sound"].as_u64() > Some(0), "{name}: {outcome}");
+    for seed in slices::or_usual(SEEDS, [SEEDS[0]]) {
+        let args = ["fuzz", "--seconds", "20", "--inputs", &INPUTS.to_string()];
+        let report = report(Command::new(PROGRAM), seed, &args);
+
+        let targets = report["targets"].as_object().unwrap();
+        assert!(targets.len() > 12, "{report:#}");
+        for (name, outcome) in targets {
+            assert!(outcome["sound"].as_u64() > Some(0), "{name}: {outcome}");
+        }
     }
 }

@@ -21,7 +21,7 @@ const USER_CACHE_MIB_MAX: u64 = 16 << 20;
 
 /// The command line of `rowlock-node`.
 #[derive(Debug, Clone, clap::Parser)]
-#[command(name = "rowlock-node", version = crate::base::BUILD.text, about = "One server process of a Rowlock cluster")]
+#[command(name = "rowlock-node", version = rowlock_proto::build::text(), about = "One server process of a Rowlock cluster")]
 pub struct Args {
     /// Directory of everything this node stores.
     #[arg(long)]

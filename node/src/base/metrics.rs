@@ -10,7 +10,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
-use rowlock_proto::build::Build;
+use rowlock_proto::build;
 use rowlock_proto::version::ClusterVersion;
 
 /// Declares label sets.
@@ -206,8 +206,8 @@ impl Metrics {
     #[expect(clippy::new_without_default, reason = "a process has one registry")]
     pub fn new() -> Self {
         let metrics = Self::registered();
-        let Build { version, commit, .. } = super::BUILD;
-        metrics.build_info.get_or_create(&BuildLabels { version, commit }).set(1);
+        let labels = BuildLabels { version: build::VERSION, commit: build::commit() };
+        metrics.build_info.get_or_create(&labels).set(1);
         metrics.cluster_version_max.set(ClusterVersion::NEWEST.number().into());
         metrics
     }

@@ -14,6 +14,3 @@ pub mod metrics;
 pub mod open_files;
 pub mod panics;
 pub mod version;
-
-/// The version and commit of this program.
-pub const BUILD: rowlock_proto::build::Build = rowlock_proto::this_build!();

@@ -174,7 +174,7 @@ impl Node {
         let metrics_addr = metrics_port.local_addr()?;
         grpc.set_nonblocking(true)?;
         metrics_port.set_nonblocking(true)?;
-        tracing::info!(version = %crate::base::BUILD, node = %config.node, cluster = %config.cluster, grpc = %grpc_addr, metrics = %metrics_addr, "starting");
+        tracing::info!(version = %rowlock_proto::build::text(), node = %config.node, cluster = %config.cluster, grpc = %grpc_addr, metrics = %metrics_addr, "starting");
 
         let stop = CancellationToken::new();
         let released = CancellationToken::new();

@@ -3,6 +3,8 @@
 //! Owns: the `#[wire(…)]` attribute (`model`) and the generated code (`decode`, `encode`). Must not: know any
 //! particular type. Each field is converted by its own implementation of the traits.
 //!
+//! The macro that names a program's commit (`commit`) is here too, because it must be a procedural one.
+//!
 //! Fields and variants are matched by name. The generated code names every field and variant of both sides, so one
 //! that is added to only one side does not compile. The implementations are hidden from documentation.
 //!
@@ -51,6 +53,7 @@
 //! field of a message goes unnoticed. Both implement the standard traits, which would put wire messages into the
 //! client's public API.
 
+mod commit;
 mod decode;
 mod encode;
 mod model;
@@ -78,6 +81,12 @@ pub fn into_wire(input: TokenStream) -> TokenStream {
 #[proc_macro_derive(NoWire, attributes(wire))]
 pub fn no_wire(_: TokenStream) -> TokenStream {
     TokenStream::new()
+}
+
+/// Expands to the commit that git has checked out, if any, for `rowlock_proto::name_commit!`.
+#[proc_macro]
+pub fn checked_out_commit(_: TokenStream) -> TokenStream {
+    commit::checked_out().into()
 }
 
 fn expand(input: &DeriveInput, implement: fn(&Conversion) -> syn::Result<Tokens>) -> Tokens {

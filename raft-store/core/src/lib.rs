@@ -139,7 +139,6 @@ pub mod seats;
 mod small_map;
 mod state;
 mod table;
-#[cfg(any(test, feature = "testing"))]
 pub mod testing;
 pub mod tickets;
 

@@ -1,7 +1,11 @@
 //! Fail points: named places where a test can crash the machine, between the steps of append, sync, apply, flush and
-//! snapshot installation. Outside tests they compile to nothing.
+//! snapshot installation. Without [`HAS_TEST_HOOKS`] they compile to nothing.
 //!
 //! A fail point is armed for one thread, so that tests can run in parallel.
+
+use std::cell::RefCell;
+
+use rowlock_proto::build::{HAS_TEST_HOOKS, require_test_hooks};
 
 /// All fail points, in the order in which an entry passes them.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -58,46 +62,35 @@ impl Point {
     ];
 }
 
-#[cfg(any(test, feature = "testing"))]
-mod armed {
-    use std::cell::RefCell;
+type Action = Box<dyn FnMut()>;
 
-    use super::Point;
-
-    type Action = Box<dyn FnMut()>;
-
-    thread_local! {
-        static ARMED: RefCell<Vec<(Point, Action)>> = const { RefCell::new(Vec::new()) };
-    }
-
-    /// Runs `action` whenever this thread passes `point`, until [`disarm`].
-    pub fn arm(point: Point, action: impl FnMut() + 'static) {
-        ARMED.with_borrow_mut(|armed| armed.push((point, Box::new(action))));
-    }
-
-    pub fn disarm() {
-        ARMED.with_borrow_mut(Vec::clear);
-    }
-
-    pub(crate) fn pass(point: Point) {
-        ARMED.with_borrow_mut(|armed| {
-            for (at, action) in armed.iter_mut() {
-                if *at == point {
-                    action();
-                }
-            }
-        });
-    }
+thread_local! {
+    static ARMED: RefCell<Vec<(Point, Action)>> = const { RefCell::new(Vec::new()) };
 }
 
-#[cfg(any(test, feature = "testing"))]
-pub use armed::{arm, disarm};
+/// Runs `action` whenever this thread passes `point`, until [`disarm`].
+#[track_caller]
+pub fn arm(point: Point, action: impl FnMut() + 'static) {
+    require_test_hooks();
+    ARMED.with_borrow_mut(|armed| armed.push((point, Box::new(action))));
+}
+
+pub fn disarm() {
+    ARMED.with_borrow_mut(Vec::clear);
+}
 
 /// Runs the action that a test armed for `point` on this thread, if any.
 #[inline]
 pub(crate) fn pass(point: Point) {
-    #[cfg(any(test, feature = "testing"))]
-    armed::pass(point);
-    #[cfg(not(any(test, feature = "testing")))]
-    let _: Point = point;
+    if !HAS_TEST_HOOKS {
+        return;
+    }
+
+    ARMED.with_borrow_mut(|armed| {
+        for (at, action) in armed.iter_mut() {
+            if *at == point {
+                action();
+            }
+        }
+    });
 }

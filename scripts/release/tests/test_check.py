@@ -12,14 +12,14 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from compat.programs import NAMES
+from harness.programs import NAMES
 
 from release import package, verdicts
-from release.__main__ import main
+from release.__main__ import ROOT, main, results_for
+from release.keys import Subject
 from release.needs import Build
 from release.parts import REPORT, Part, Piece, fresh_seed
 from release.process import Command
-from release.results import Results
 
 # The check is the shell's parent. `exec` leaves a process that only the check's signal ends.
 INTERRUPT = "kill -INT $PPID; exec sleep 600"
@@ -39,8 +39,11 @@ class Check(unittest.TestCase):
         self.packages.mkdir(parents=True)
 
         self.git("init")
-        (self.checkout / "README.md").write_text("first")
-        self.commit = self.commit_all()
+        (self.checkout / ".gitignore").write_text("target\nmended\n")
+        (self.checkout / "scripts/build").mkdir(parents=True)
+        shutil.copy(ROOT / "scripts/build/last-change", self.checkout / "scripts/build")
+        self.change("README.md")
+        self.commit = self.change("Cargo.toml")
         self.make_package()
 
         # What each piece does, by its name. All others pass.
@@ -54,21 +57,24 @@ class Check(unittest.TestCase):
         done = subprocess.run(command, cwd=self.checkout, env=variables, check=True, capture_output=True, text=True)
         return done.stdout.strip()
 
-    def commit_all(self):
-        self.git("add", "README.md")
-        self.git("commit", "--allow-empty", "--message", "Change")
+    def change(self, name):
+        with (self.checkout / name).open("a") as file:
+            file.write("edit\n")
+        self.git("add", "--all")
+        self.git("commit", "--message", "Change")
         return self.git("rev-parse", "--short=12", "HEAD")
 
-    def make_package(self, build="first", commits=None, names=NAMES):
+    def make_package(self, build="first", commits=None, names=NAMES, manual="first"):
         with tarfile.open(self.packages / "rowlock-9.0.0-linux-amd64.tar.gz", "w:gz") as archive:
             for name in names:
                 text = f"#!/bin/sh\n# {build}\necho '{name} 9.0.0 ({(commits or {}).get(name, self.commit)})'\n"
                 member = tarfile.TarInfo(f"rowlock-9.0.0-linux-amd64/{name}")
                 member.size = len(text)
                 archive.addfile(member, io.BytesIO(text.encode()))
+            archive.addfile(tarfile.TarInfo(f"rowlock-9.0.0-linux-amd64/docs/{manual}.md"))
         (self.packages / "rowlock_9.0.0_amd64.deb").write_text(build)
 
-    def part(self, name, *pieces, judge=verdicts.by_status, **more):
+    def part(self, name, *pieces, judge=verdicts.by_status, subject=Subject.PROGRAMS, **more):
         def piece(piece_name):
             def commands(job):
                 script = f"echo {piece_name} >>../ran; {self.scripts.get(piece_name, 'true')}"
@@ -76,7 +82,7 @@ class Check(unittest.TestCase):
 
             return Piece(piece_name, commands, judge, fresh_seed)
 
-        return Part(name, "a stand-in", [piece(it) for it in pieces], **more)
+        return Part(name, "a stand-in", [piece(it) for it in pieces], subject=subject, checker=[name], **more)
 
     def check(self, *arguments):
         """Returns the exit code, and the pieces that have run."""
@@ -88,7 +94,9 @@ class Check(unittest.TestCase):
         return status, "".join(ran.read_text().split())
 
     def results(self):
-        return Results(self.checkout / "target/release-check", package.find([self.packages]))
+        return results_for(
+            package.find([self.packages]), self.checkout / "target/release-check", self.checkout, self.parts
+        )
 
     def tries(self, piece):
         return [it for it in self.results().tries() if it.piece == piece]
@@ -157,26 +165,59 @@ class Check(unittest.TestCase):
         self.check()
         self.assertEqual([(it.verdict, it.remark) for it in self.tries("s")], [("violated", "seat 2 sold twice")])
 
-    def test_another_package_of_the_same_commit_starts_from_nothing(self):
-        self.check()
-        self.make_package("second")
-        self.assertEqual(self.check(), (0, "abcd"))
+    def one_part_for_each_subject(self):
+        self.parts = [
+            self.part("package", "a", subject=Subject.PACKAGE),
+            self.part("programs", "b", subject=Subject.PROGRAMS),
+            self.part("source", "c", subject=Subject.SOURCE),
+        ]
+        self.assertEqual(self.check(), (0, "abc"))
 
-    def test_results_that_were_copied_from_another_package_are_refused(self):
-        self.check()
-        earlier = self.results().folder
-        self.make_package("second")
-        shutil.copytree(earlier / "tries", self.results().folder / "tries")
-        self.assert_refused("is the result of another package")
+    def test_corrected_manual_repeats_only_what_tests_the_package_itself(self):
+        self.one_part_for_each_subject()
+        self.change("README.md")
+        self.make_package(manual="corrected")
+        self.assertEqual(self.check(), (0, "a"))
 
-    def test_results_do_not_count_for_another_deb(self):
-        self.check()
+    def test_another_deb_repeats_what_tests_the_package_itself(self):
+        self.one_part_for_each_subject()
         next(self.packages.glob("*.deb")).write_text("other units")
-        self.assert_refused("with another .deb")
+        self.assertEqual(self.check(), (0, "a"))
 
-    def test_checkout_at_another_commit_is_refused_but_can_list(self):
-        self.commit_all()
-        self.assert_refused(f"the package is of commit {self.commit}, but the checkout is at")
+    def test_other_programs_of_the_same_source_repeat_all_that_runs_them(self):
+        self.one_part_for_each_subject()
+        self.make_package("second")
+        self.assertEqual(self.check(), (0, "ab"))
+
+    def test_changed_source_starts_from_nothing(self):
+        self.one_part_for_each_subject()
+        self.commit = self.change("Cargo.toml")
+        self.make_package()
+        self.assertEqual(self.check(), (0, "abc"))
+
+    def test_broken_promise_stands_until_the_programs_or_its_checker_change(self):
+        self.parts = [self.part("faults", "f", judge=verdicts.simulation), self.part("other", "o")]
+        self.scripts["f"] = f"echo '{VIOLATION}'; exit 1"
+        self.assertEqual(self.check(), (1, "fo"))
+
+        self.change("other")
+        self.make_package(manual="corrected")
+        self.assertEqual(self.check(), (1, "o"))
+
+        self.change("faults")
+        self.parts[0] = self.part("faults", "f")
+        self.scripts.clear()
+        self.assertEqual(self.check(), (0, "f"))
+        self.assertIn("A checker that has changed since found a broken promise here: 001-faults-f.", self.printed)
+
+    def test_checker_that_changes_during_the_check_ends_it(self):
+        self.scripts["c"] = "echo new >short"
+        self.assertEqual(self.check(), (2, "abc"))
+        self.assertIn("the checker of short has changed", self.printed)
+
+    def test_checkout_with_other_programs_is_refused_but_can_list(self):
+        self.change("Cargo.toml")
+        self.assert_refused(f"the package's programs are of commit {self.commit}, but the checkout's are of")
         self.assertEqual(self.check("--list"), (0, ""))
 
     def test_change_of_the_checkout_ends_the_check_before_the_next_piece(self):

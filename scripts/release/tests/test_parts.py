@@ -7,7 +7,8 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
-from compat.errors import Failure
+from harness import sources
+from harness.errors import Failure
 
 from release import minimums, parts, site
 from release.__main__ import ROOT
@@ -18,7 +19,7 @@ from release.runner import require_conditions
 RESULTS = Path("/results")
 SITE = site.Site(ROOT, RESULTS, Package(RESULTS / "a.tar.gz", RESULTS / "a.deb", "", ""), "")
 BY_NAME = {part.name: part for part in PARTS}
-ON_THE_SOURCE = {"libfuzzer", "matrix", "cargo-install"}
+ON_THE_SOURCE = {"libfuzzer", "matrix", "cargo-install", "checks"}
 
 
 def commands_of(part):
@@ -55,13 +56,20 @@ class Parts(unittest.TestCase):
         full = re.findall(r"FULL_SWEEP_SEEDS: u64 = ([\d_]+)", source("jepsen-style-tests/sim/src/coverage.rs"))
         self.assertGreaterEqual(minimums.SEEDS_PER_PIECE, int(full[0]))
 
-    def test_pieces_of_the_matrix_name_its_products(self):
-        products = source("api-server/tests/purchases/cell.rs").split("enum Product {")[1].split("\n    }")[0]
-        # A proper subset, since a piece without cells fails.
-        self.assertLess(set(parts.PRODUCTS), set(re.findall(r"^ +(\w+),$", products, re.MULTILINE)))
+    def test_pieces_of_the_matrix_take_all_slices(self):
+        taken = [command.variables["SLICE"] for command in commands_of(BY_NAME["matrix"])]
+        self.assertEqual(taken, [f"{number}/{len(taken)}" for number in range(1, len(taken) + 1)])
+
+    def test_checkers_name_files_and_skipped_groups_exist(self):
+        for part in PARTS:
+            for pathspec in part.checker:
+                self.assertTrue(sources.files(ROOT, [pathspec.removeprefix(":!")]), f"{part.name}: {pathspec}")
+
+        for name in parts.GROUPS_OF_OTHER_PARTS:
+            self.assertIn(f"[groups.{name}]", source(".ci/checks/table.toml"))
 
     def test_every_part_of_the_benchmark_is_a_piece(self):
-        words = re.findall(r'\("([\w-]+)", Part::\w+\)', source("scripts/comparison/src/plan.rs"))
+        words = re.findall(r'\("([\w-]+)", Part::\w+\)', source("scripts/bench/comparison/src/plan.rs"))
         self.assertEqual(parts.BENCH_PARTS, [*words, "reports"])
 
     def test_all_that_make_bench_builds_and_runs_is_covered(self):
@@ -69,7 +77,7 @@ class Parts(unittest.TestCase):
         builds = [command for part in PARTS for build in part.builds for command in build.commands(SITE)]
         commands = [*builds, *(command for part in PARTS for command in commands_of(part))]
 
-        wanted = re.findall(r"scripts/[\w-]+", recipe) + re.findall(r"\$\(OPTIMISE\) (.*)", recipe)[0].split()
+        wanted = re.findall(r"scripts/[\w/-]+", recipe) + re.findall(r"\$\(OPTIMISE\) (.*)", recipe)[0].split()
         self.assertEqual(set(wanted) - {str(word) for command in commands for word in command.words}, set())
 
     def test_the_records_are_not_checked_without_buf(self):

@@ -70,7 +70,7 @@ class Verdicts(unittest.TestCase):
     def test_benchmark_that_leaves_out_a_design_fails(self):
         for note in [
             "Left out: etcd. Run: .ci/tools/install bench",
-            "The previous release is left out: scripts/previous-release has not built it",
+            "The previous release is left out: scripts/build/previous-release has not built it",
             "To compare with PostgreSQL and Redis: apt-get install postgresql redis-server",
         ]:
             self.assertEqual(verdicts.by_status(Output(0, f"first\n{note}\nlast")), ("failed", note))

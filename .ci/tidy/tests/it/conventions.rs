@@ -80,7 +80,7 @@ fn every_script_is_in_the_index() {
     let index = fs::read_to_string(root().join("scripts/README.md")).unwrap();
 
     let mut missing = Vec::new();
-    for folder in ["scripts", ".ci"] {
+    for folder in ["scripts", "scripts/bench", "scripts/build", "scripts/system", ".ci"] {
         for entry in fs::read_dir(root().join(folder)).unwrap() {
             let name = entry.unwrap().file_name().into_string().unwrap();
             // Python and its linters leave caches here.

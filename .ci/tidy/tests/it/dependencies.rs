@@ -13,7 +13,7 @@ const ARROWS: &[(&str, &str)] = &[
     ("derive", ""),
     ("proto", "derive"),
     ("proto-generator", ""),
-    ("workspace-hack", ""),
+    ("workspace-hack", "proto tls types"),
     ("tidy", ""),
     ("tls", ""),
     ("testing", ""),
@@ -57,6 +57,7 @@ const ARROWS: &[(&str, &str)] = &[
     ("cluster-load", "proto client cluster-base cluster-admin cluster-import cluster-playground"),
     ("cluster", "proto client location process tls cluster-base cluster-admin cluster-feeds cluster-import
          cluster-backup cluster-playground cluster-init cluster-apply cluster-load"),
+    ("launcher", ""),
     ("benchmarks", "proto types core raft-store client facts api-search api-routes"),
     ("jepsen-base", "proto client"),
     ("jepsen-checker", "proto api-testing jepsen-base"),
@@ -191,39 +192,37 @@ fn test_kit_brings_no_cpp_and_keeps_the_order_of_json_fields() {
     }
 }
 
-/// Faults can be injected only in the build of these tests: no binary enables the feature.
+/// `scripts/build/package` also looks for the hooks in the programs themselves.
 #[test]
-fn shipped_programs_lack_fault_injection() {
-    let metadata = metadata();
-    for package in metadata.workspace_packages() {
-        let default = package.features.get("default").into_iter().flatten();
-        assert!(
-            default.into_iter().all(|feature| !feature.contains("fault-injection")),
-            "{}",
-            package.name
-        );
-        for dependency in &package.dependencies {
-            let injects = dependency.features.iter().any(|feature| feature == "fault-injection");
-            let tests_alone = dependency.kind == DependencyKind::Development;
-            assert!(!injects || tests_alone, "{} ships with fault injection", package.name);
-        }
-    }
-    // Features as cargo resolves them: with the dependencies of tests, and without them, as what is shipped is built.
-    let features = |edges: &str| {
-        let format = "{p} {f}";
-        let asked = ["tree", "--workspace", "--locked", "--prefix", "none"];
+fn only_development_builds_of_this_workspace_have_test_hooks() {
+    let config = fs::read_to_string(root().join(".cargo/config.toml")).unwrap();
+    assert!(config.contains("\nROWLOCK_TEST_HOOKS = \"debug\"\n"));
+}
+
+/// A feature that only tests ask for would have `cargo build` and `cargo test` compile its crate twice.
+#[test]
+fn build_and_tests_give_each_crate_the_same_features() {
+    let features = |selection: &[&str]| -> BTreeSet<String> {
         let mut cargo = Command::new(env!("CARGO"));
-        cargo.args(asked).args(["--edges", edges, "--format", format]).current_dir(root());
-        let told = cargo.output().unwrap();
-        assert!(told.status.success(), "{}", String::from_utf8_lossy(&told.stderr));
-        let told = String::from_utf8(told.stdout).unwrap();
-        told.lines()
-            .filter(|line| line.starts_with("rowlock-"))
-            .map(str::to_owned)
-            .collect::<String>()
+        cargo.args(["tree", "--locked", "--prefix=none", "--format={p} {f}"]).args(selection);
+        let output = cargo.current_dir(root()).output().unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+
+        let tree = String::from_utf8(output.stdout).unwrap();
+        let lines = tree.lines().map(|line| line.trim_end_matches("(*)").trim_end().to_owned());
+        lines.filter(|line| !line.is_empty()).collect()
     };
-    assert!(features("normal,build,dev").contains("fault-injection"));
-    assert!(!features("normal,build").contains("fault-injection"));
+
+    let config = fs::read_to_string(root().join(".cargo/config.toml")).unwrap();
+    let (_, alias) = config.split_once("programs = \"build --locked ").unwrap();
+    let mut programs: Vec<&str> = alias.split('"').next().unwrap().split(' ').collect();
+    programs.push("--edges=normal,build");
+
+    let of_tests = features(&["--workspace"]);
+    for selection in [&["--workspace", "--edges=normal,build"][..], &programs] {
+        let differing = Vec::from_iter(features(selection).difference(&of_tests).cloned());
+        assert_eq!(differing, [""; 0], "run `cargo hakari generate`, or see {selection:?}");
+    }
 }
 
 #[test]
@@ -240,6 +239,9 @@ fn static_rocksdb_has_the_flags_of_the_bundled_version() {
     let packages = &metadata().packages;
     let bindings = packages.iter().find(|package| package.name == "librocksdb-sys").unwrap();
     let line = format!("crate=librocksdb-sys-{}\n", bindings.version);
-    let script = fs::read_to_string(root().join("scripts/static-rocksdb")).unwrap();
-    assert!(script.contains(&line), "check the flags of scripts/static-rocksdb, then set {line}");
+    let script = fs::read_to_string(root().join("scripts/build/static-rocksdb")).unwrap();
+    assert!(
+        script.contains(&line),
+        "check the flags of scripts/build/static-rocksdb, then set {line}"
+    );
 }

@@ -14,7 +14,7 @@ const LAYERS: &[(&str, &str)] = &[
     ("raft-store", "engine raft < feed log < state < snapshot < state_machine < manual_driver store types"),
     ("node", "base < net < group < membership health < backup < monitoring < grpc < run"),
     ("client", "model < trace < transport < directory inventory < sales < feed < engine"),
-    ("cluster/base", "error hall_clock process reporter signals socket table units version < context"),
+    ("cluster/base", "error hall_clock process reporter signals socket table units < context"),
 ];
 
 /// Crates that are one layer of a program. Their modules may import one another, as the files of any other layer may.

@@ -1,7 +1,7 @@
 //! Every test is in a tier.
 //!
 //! `make test` runs the targets that `cargo test` runs by default, and `make test-system` those in `SYSTEM_TARGETS`.
-//! Neither filters by name, so a test runs if its file is a module of such a target.
+//! Each runs all tests of its targets, so a test runs if its file is a module of such a target.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -129,12 +129,14 @@ fn crate_has_at_most_one_test_binary_for_each_tier() {
 }
 
 #[test]
-fn make_targets_run_their_tiers_without_a_filter() {
+fn groups_of_checks_leave_no_test_out() {
     for (file, command) in [
         (".ci/checks/test", "cargo test --workspace --locked --no-fail-fast\n"),
-        ("Makefile", "cargo test $(COMPARISON) --locked\n"),
-        (".ci/checks/system", "nextest run --workspace --locked --test system\n"),
-        (".ci/checks/system", "cargo test --workspace --locked --test purchases\n"),
+        (".ci/checks/table.toml", "run = \"make test\"\n"),
+        (".ci/checks/table.toml", "cargo test \"${options[@]}\"\n"),
+        (".ci/checks/table.toml", "run = \"cargo test --workspace --locked --test purchases\"\n"),
+        // This group takes every system test that the filters of the others leave out.
+        (".ci/checks/table.toml", "tests = \"rest\"\n"),
     ] {
         let text = fs::read_to_string(root().join(file)).unwrap();
         assert!(text.contains(command), "{file} lacks: {command}");

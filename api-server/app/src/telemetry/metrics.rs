@@ -16,7 +16,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 use rowlock_client::tls::Expiry;
 use rowlock_client::types::EventId;
-use rowlock_proto::build::Build;
+use rowlock_proto::build;
 
 /// Label for all HTTP methods that no route has.
 pub const UNKNOWN: &str = "other";
@@ -115,7 +115,6 @@ struct CertificateLabels {
 #[derive(Debug)]
 pub struct Metrics {
     registry: Registry,
-    build_info: Family<BuildLabels, Gauge>,
     bookings: Family<BookingLabels, Counter>,
     /// The counters of `bookings` by status, each from its first use on.
     booking_counters: [OnceLock<Counter>; BookingStatus::expired as usize + 1],
@@ -250,17 +249,18 @@ impl Default for Metrics {
             "When the certificate that nodes are shown (own) and that of their CA (ca) end, in seconds since 1970",
             certificates.clone(),
         );
-        let build_info = Family::default();
+        let build_info = Family::<BuildLabels, Gauge>::default();
+        let labels = BuildLabels { version: build::VERSION, commit: build::commit() };
+        build_info.get_or_create(&labels).set(1);
         registry.register(
             "rowlock_build_info",
             "Always 1: the labels name the program",
-            build_info.clone(),
+            build_info,
         );
         let search = SearchMetrics::new(&mut registry);
         let email = EmailMetrics::new(&mut registry);
         Self {
             registry,
-            build_info,
             bookings,
             booking_counters: Default::default(),
             booking_seconds,
@@ -313,10 +313,6 @@ fn counters_at_zero(outcomes: &[&'static str]) -> Family<OutcomeLabels, Counter>
 }
 
 impl Metrics {
-    pub fn set_build(&self, Build { version, commit, .. }: Build) {
-        self.build_info.get_or_create(&BuildLabels { version, commit }).set(1);
-    }
-
     pub fn count_booking(&self, status: BookingStatus) {
         self.booking_counter(status).inc();
     }

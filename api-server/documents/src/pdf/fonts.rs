@@ -1,4 +1,4 @@
-//! The fonts that are bundled with the server. `scripts/fonts` generates them.
+//! The fonts that are bundled with the server. `scripts/build/fonts` generates them.
 
 use std::sync::{LazyLock, OnceLock};
 

@@ -15,6 +15,7 @@ use rowlock_client::types::ShardId;
 use rowlock_facts::attributes;
 use rowlock_facts::attributes::keys::notified::PERSONAL;
 use rowlock_facts::attributes::names::Notified;
+use rowlock_testing::slices;
 use serde_json::json;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
@@ -199,7 +200,7 @@ async fn die_in_a_mailing(post: &Post, server: &Server) -> u64 {
 #[tokio::test]
 async fn ticket_gets_the_first_free_connection_while_a_mailing_waits() {
     // 600 cancelled orders are more than one batch of changes.
-    let waiting = if std::env::var_os("LONG").is_some() { 20_000 } else { 600 };
+    let waiting = if slices::has_long_case(0) { 20_000 } else { 600 };
 
     for is_cancelled in [true, false] {
         let post = Post::holding_fans();

@@ -11,11 +11,9 @@ use crate::harness::Server;
 
 #[tokio::test]
 async fn metrics_name_the_version_and_the_commit() {
-    let build = rowlock_api_server::BUILD;
-    let line = format!(
-        "rowlock_build_info{{version=\"{}\",commit=\"{}\"}} 1",
-        build.version, build.commit
-    );
+    // Only a program's `main` names a commit.
+    let version = env!("CARGO_PKG_VERSION");
+    let line = format!("rowlock_build_info{{version=\"{version}\",commit=\"unknown\"}} 1");
     let metrics = Server::new().metrics().await;
     assert!(metrics.lines().any(|it| it == line), "{metrics}");
 }

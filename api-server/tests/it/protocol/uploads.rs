@@ -144,7 +144,7 @@ fn chunked(bytes: Vec<u8>) -> Body {
     Body::from_stream(stream::iter([std::io::Result::Ok(bytes)]))
 }
 
-/// The bodies are not UTF-8, which is noticed as soon as they are read. `scripts/extremes` sends valid ones.
+/// The bodies are not UTF-8, which is noticed as soon as they are read. `scripts/system/extremes` sends valid ones.
 #[tokio::test]
 async fn every_route_reads_a_body_of_its_declared_limit() {
     let world = World::new().await;

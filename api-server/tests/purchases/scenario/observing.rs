@@ -69,7 +69,7 @@ impl Scenario<'_> {
 
         let mut scans = Vec::new();
         for shown in self.oracle.people.all_credentials() {
-            if !plan::is_long() && self.oracle.is_proven_by_cards(&shown, &scans) {
+            if !plan::is_thorough(self.cell) && self.oracle.is_proven_by_cards(&shown, &scans) {
                 continue;
             }
 

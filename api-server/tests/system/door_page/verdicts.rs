@@ -9,6 +9,7 @@ use std::process::Command;
 
 use api_testing::order_model::{DoorCase, Theatre};
 use rowlock_proto::version::ClusterVersion;
+use rowlock_testing::slices;
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
@@ -78,8 +79,7 @@ async fn check_page_agrees(server: &Server, cases: &[DoorCase]) {
 
 #[tokio::test]
 async fn p7_offline_door_agrees_with_the_server_after_each_step_of_an_order() {
-    let is_long = std::env::var_os("LONG").is_some();
-    let seeds = if is_long { (0..HISTORIES_LONG).collect() } else { SEEDS.to_vec() };
+    let seeds = slices::with_usual(0..HISTORIES_LONG, &SEEDS);
     let servers = InProcess::new(None);
     let theatre = Theatre::open(&servers, "example.com").await.unwrap();
 
@@ -107,7 +107,7 @@ async fn p7_offline_door_agrees_with_the_server_after_each_step_of_an_order() {
     ] {
         assert!(
             covered.contains(wanted),
-            "no history has {wanted}: choose SEEDS from a run with LONG=1"
+            "no history has {wanted}: choose SEEDS from a run with SLICE=1/1"
         );
     }
 }

@@ -6,7 +6,7 @@ use rowlock_testing::run;
 
 #[test]
 fn alerts_fire_when_they_should() {
-    let promtool = |args: &[&str]| run(Command::new("../.ci/promtool").args(args)).exits(0);
+    let promtool = |args: &[&str]| run(Command::new("../.ci/servers/promtool").args(args)).exits(0);
     promtool(&["check", "rules", "../deploy/prometheus/alerts.yml"]);
     promtool(&["test", "rules", "../deploy/prometheus/alerts.test.yml"]);
     promtool(&["test", "rules", "../deploy/prometheus/alerts-slow.test.yml"]);

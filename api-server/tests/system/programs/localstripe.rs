@@ -7,6 +7,7 @@ use std::sync::Arc;
 use api_payments::provider::{NewRefund, PriorRefunds, Provider};
 use rowlock_client::types::{BookingId, BookingState};
 use rowlock_testing::localstripe::Localstripe;
+use rowlock_testing::slices;
 use serde_json::json;
 
 use crate::harness::{Server, TIMEOUT};
@@ -66,9 +67,9 @@ async fn p6_localstripe_ledger_is_correct_after_crash_at_any_point() {
         Scenario::IgnoresChallenge,
     ];
     // Only the first two end in a charge. `saga::` always runs all five, with our own double.
-    let scenarios = if std::env::var_os("LONG").is_some() { &all[..] } else { &all[..2] };
+    let scenarios = slices::or_usual(all, all[..2].to_vec());
 
-    let combinations = over_all(&local, scenarios, FaultCount::OneCrash).await;
+    let combinations = over_all(&local, &scenarios, FaultCount::OneCrash).await;
     assert!(combinations as usize > 50 * scenarios.len(), "only {combinations} combinations");
 }
 

@@ -19,7 +19,7 @@ use reqwest::StatusCode;
 use reqwest::redirect::Policy;
 use rowlock_cluster_base::socket;
 use rowlock_cluster_base::table::{or_dash, row, table};
-use rowlock_cluster_base::version::BUILD;
+use rowlock_proto::build;
 use rowlock_proto::v1;
 use rowlock_proto::v1::api_server_health::Readiness;
 use rowlock_registry::presence;
@@ -294,7 +294,7 @@ impl ApiServer {
 pub(super) fn unannounced(facts: &Facts) -> BTreeSet<String> {
     let earlier = earlier_api_servers(facts.later.readings().map(|(_, reading)| &reading.status));
     let announced = facts.api_servers.iter().filter(|server| !server.stopped);
-    let announced = announced.filter(|server| !server.build.starts_with(BUILD.version));
+    let announced = announced.filter(|server| !server.build.starts_with(build::VERSION));
 
     if earlier.len() > announced.count() { earlier } else { BTreeSet::new() }
 }

@@ -128,7 +128,7 @@ fn versions(facts: &Facts) -> Value {
             "cluster_version_by_shard": shards.collect::<BTreeMap<_, _>>(),
         })
     });
-    json!({"rowctl": rowlock_cluster_base::version::BUILD.to_string(), "nodes": nodes.collect::<Vec<_>>()})
+    json!({"rowctl": rowlock_proto::build::text(), "nodes": nodes.collect::<Vec<_>>()})
 }
 
 fn members(facts: &Facts) -> Value {

@@ -1,6 +1,6 @@
 //! Releases, and the cluster versions that they support.
 
-use rowlock_cluster_base::version::BUILD;
+use rowlock_proto::build;
 use rowlock_proto::version::ClusterVersion;
 
 /// The newest cluster version of each release before this one, by its first two numbers.
@@ -18,7 +18,7 @@ impl Release {
 
     /// Returns the release of this program.
     pub fn own() -> Self {
-        Self::parse(BUILD.version).unwrap_or_default()
+        Self::parse(build::VERSION).unwrap_or_default()
     }
 
     /// Returns the newest cluster version that its programs are known to support.

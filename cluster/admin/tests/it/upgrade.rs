@@ -1,7 +1,7 @@
 //! Tests of `src/upgrade.rs`.
 
 use rowlock_cluster_admin::upgrade::{Stage, Survey};
-use rowlock_cluster_base::version::BUILD;
+use rowlock_proto::build;
 use rowlock_proto::v1;
 use rowlock_proto::version::ClusterVersion;
 
@@ -69,7 +69,7 @@ fn running_api_server_that_announces_an_earlier_release_delays_the_finalisation(
     assert!(waiting.obstacles[0].contains(&earlier.name), "{:?}", waiting.obstacles);
 
     let harmless = [
-        v1::ApiServer { build: BUILD.text.to_owned(), ..earlier.clone() },
+        v1::ApiServer { build: build::text().to_owned(), ..earlier.clone() },
         v1::ApiServer { stopped: true, ..earlier.clone() },
         v1::ApiServer { age_ms: 60_000, ..earlier },
     ];

@@ -1,6 +1,6 @@
 //! CPU time of a two-seat hold through `engine` and through `Client`, in turns, on a running playground (Linux).
 //!
-//! Usage: `hold_cost DATA [ROUNDS]`. `scripts/bench-engine` starts the playground. Prints the medians of the rounds,
+//! Usage: `hold_cost DATA [ROUNDS]`. `scripts/bench/engine` starts the playground. Prints the medians of the rounds,
 //! for this process alone and together with the nodes.
 #![expect(clippy::print_stdout, reason = "it prints a report")]
 

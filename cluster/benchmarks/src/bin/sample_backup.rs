@@ -1,4 +1,4 @@
-//! Writes the shards of a backup with many paid bookings, for `scripts/bench-backup`. The commands go straight to the
+//! Writes the shards of a backup with many paid bookings, for `scripts/bench/backup`. The commands go straight to the
 //! state machine, without a log or a network.
 //!
 //! Usage: `sample_backup DIR BOOKINGS SHARDS`. Prints each shard's position as a line of JSON.

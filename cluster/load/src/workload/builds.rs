@@ -2,7 +2,7 @@
 
 use rowlock_cluster_admin as admin;
 use rowlock_cluster_base::context::Context;
-use rowlock_cluster_base::version::BUILD;
+use rowlock_proto::build;
 
 /// Names the nodes that are development builds, and `rowctl` if it is one: a slow load generator lowers the figures too.
 pub(super) async fn warn_of_development_builds(context: &Context) -> anyhow::Result<()> {
@@ -16,7 +16,7 @@ pub(super) async fn warn_of_development_builds(context: &Context) -> anyhow::Res
             }
         }
     }
-    if BUILD.is_development {
+    if build::IS_DEVELOPMENT {
         programs.push("rowctl".to_owned());
     }
 

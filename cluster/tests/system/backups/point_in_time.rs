@@ -31,12 +31,12 @@ pub(super) struct Operator(pub(super) BTreeMap<String, String>);
 
 impl Operator {
     pub(super) fn with_s3_server(dir: &Path) -> (Self, Process) {
-        let mut command = Command::new("../.ci/s3-server");
+        let mut command = Command::new("../.ci/servers/s3-server");
         let mut server = Process::start(command.arg(dir).arg(ports::reserve(2).to_string()));
         let printed = server.ready(|it| it.stdout.ends_with("\n\n")).stdout;
         let pair = |line: &str| line.split_once('=').map(|(a, b)| (a.to_owned(), b.to_owned()));
         let variables: BTreeMap<_, _> = printed.lines().map_while(pair).collect();
-        assert_eq!(variables.len(), 4, ".ci/s3-server did not start");
+        assert_eq!(variables.len(), 4, ".ci/servers/s3-server did not start");
         (Self(variables), server)
     }
 

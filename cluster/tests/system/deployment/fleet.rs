@@ -8,7 +8,7 @@ use nix::sys::signal::kill;
 use nix::unistd::Pid;
 use rowlock_client::Client;
 use rowlock_client::types::ShardId;
-use rowlock_testing::{Deadline, Process, Signal, ports, until};
+use rowlock_testing::{Deadline, Process, Signal, ports, slices, until};
 
 use crate::support::playground::Playground;
 use crate::support::shop::text;
@@ -113,7 +113,9 @@ impl Fleet {
 #[tokio::test]
 async fn four_servers_share_the_leases_and_take_over_those_of_a_killed_one() {
     Box::pin(check_servers_of_this_release()).await;
-    if std::env::var_os("LONG").is_some() {
+
+    // It needs an optimised build of the previous release, which is too long for any slice but the whole.
+    if slices::is_whole() {
         Box::pin(check_servers_of_two_releases()).await;
     }
 }
@@ -168,6 +170,6 @@ async fn check_servers_of_two_releases() {
 
 fn previous_api_server() -> PathBuf {
     let path = beside("../previous-release/rowlock-api");
-    assert!(path.is_file(), "{} is missing: run scripts/previous-release", path.display());
+    assert!(path.is_file(), "{} is missing: run scripts/build/previous-release", path.display());
     path
 }

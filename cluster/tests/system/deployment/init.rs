@@ -62,7 +62,7 @@ impl Site {
     }
 }
 
-/// The key that `.ci/s3-server` has for API servers.
+/// The key that `.ci/servers/s3-server` has for API servers.
 pub(super) const SECOND_S3_KEY: &str = "GKaaaaaaaaaaaaaaaaaaaaaaaa";
 
 /// Returns the manual's file with this host's addresses and the bucket's variables.
@@ -171,7 +171,7 @@ fn replace_third_node(mut site: Site, file: &str) {
 #[tokio::test]
 async fn cluster_from_the_manual_comes_back_from_its_bucket_and_key() {
     let (store, port) = (tempfile::tempdir().unwrap(), ports::reserve(12));
-    let mut garage = Command::new("../.ci/s3-server");
+    let mut garage = Command::new("../.ci/servers/s3-server");
     let mut garage = Process::start(garage.arg(store.path()).arg((port + 8).to_string()));
     let variables = garage.ready(|it| it.stdout.ends_with("\n\n")).stdout;
     let (file, apis) = (cluster_file(port, &variables), [port, port + 1]);

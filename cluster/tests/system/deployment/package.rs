@@ -17,7 +17,7 @@ fn run(command: &mut Command) -> Output {
 fn unpacked(dir: &Path) -> PathBuf {
     let (packages, elsewhere) = (dir.join("packages"), dir.join("else where"));
     let programs = beside("rowctl");
-    let mut package = Command::new("../scripts/package");
+    let mut package = Command::new("../scripts/build/package");
     package.env("PACKAGE_TEST_BUILD", "1");
     let made = run(package.arg(programs.parent().unwrap()).arg(&packages));
     // The script succeeds without a .deb where the tools for one are missing.
@@ -71,9 +71,11 @@ fn programs_with_injected_bugs_are_not_packaged() {
         run(Command::new("strip").arg("-o").arg(dir.path().join(program)).arg(beside(program)));
         let packages = dir.path().join("packages");
 
-        rowlock_testing::run(Command::new("../scripts/package").arg(dir.path()).arg(&packages))
-            .exits(1)
-            .notes(&format!("{program} was built with the feature fault-injection"));
+        rowlock_testing::run(
+            Command::new("../scripts/build/package").arg(dir.path()).arg(&packages),
+        )
+        .exits(1)
+        .notes(&format!("{program} was built with test hooks"));
 
         assert!(!packages.exists());
     }

@@ -244,7 +244,7 @@ fn selectors_are_extracted_from_a_query() {
 #[tokio::test]
 async fn generated_settings_give_every_alert_and_panel_its_metrics() {
     let (host, first_port) = (Host::new(), ports::reserve(PROMETHEUS_PORT + 1));
-    let mut bucket = Command::new("../.ci/s3-server");
+    let mut bucket = Command::new("../.ci/servers/s3-server");
     bucket.arg(host.path("bucket")).arg((first_port + BUCKET_PORT).to_string());
     let mut bucket = Process::start(&mut bucket);
     let variables = bucket.ready(|it| it.stdout.ends_with("\n\n")).stdout;

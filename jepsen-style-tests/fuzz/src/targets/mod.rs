@@ -45,7 +45,7 @@ const fn bytes(
     Target { name, form: Form::Bytes, seeds, check }
 }
 
-/// `scripts/libfuzzer` takes each string in this list for the name of a target.
+/// `scripts/system/libfuzzer` takes each string in this list for the name of a target.
 pub(super) const ALL: &[Target] = &[
     bytes("entry", store::entries, store::entry),
     bytes("raft-values", store::raft_values, store::raft_value),

@@ -13,9 +13,6 @@ pub use catalogue::BUGS;
 use crate::parts::Part;
 use crate::plan::{Kind, Plan, Sabotage};
 
-/// False in builds without the feature, such as the one that ships. Their product code has no bugs to switch on.
-pub const IS_AVAILABLE: bool = cfg!(feature = "fault-injection");
-
 #[derive(PartialEq, Eq, Debug)]
 pub struct InjectedBug {
     pub name: &'static str,
@@ -102,7 +99,6 @@ impl InjectedBug {
 /// Runs a simulation with its plan's bug switched on in this thread. The world itself causes the other kinds of sabotage.
 pub(crate) fn with_bug_of<T>(plan: &Plan, simulation: impl FnOnce() -> T) -> T {
     match plan.sabotage {
-        #[cfg(feature = "fault-injection")]
         Some(Sabotage::Code(bug)) => {
             rowlock_core::fault_injection::inject(Some(bug));
             let outcome = simulation();

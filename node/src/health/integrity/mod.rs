@@ -201,7 +201,7 @@ impl Integrity {
             doubtful_shards: shards(|group| {
                 group.condition() == Condition::Disputed || group.state().progress().halted
             }),
-            release: crate::base::BUILD.version.to_owned(),
+            release: rowlock_proto::build::VERSION.to_owned(),
             suspension: self.reported_suspension(),
             accepted_loss_ms: self.last_accepted_loss_ms(),
             empty_shards: self.empty_shards(),

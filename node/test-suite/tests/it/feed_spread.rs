@@ -2,7 +2,7 @@
 
 use rowlock_client::{Client, Config};
 use rowlock_proto::ShardId;
-use rowlock_testing::Deadline;
+use rowlock_testing::{Deadline, slices};
 use tokio::task::JoinSet;
 
 use crate::cluster::{Cluster, SHARDS};
@@ -83,7 +83,7 @@ async fn no_replica_serves_more_than_one_and_a_half_times_its_share_of_feeds() {
     until_spread(&cluster).await;
 
     // Feeds return to a restarted node at their next review, which takes ten seconds or more.
-    if std::env::var_os("LONG").is_some() {
+    if slices::has_long_case(2) {
         cluster.stop(1);
         until_spread(&cluster).await;
 

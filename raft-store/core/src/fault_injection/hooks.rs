@@ -115,8 +115,7 @@ pub(crate) fn for_each_row(kind: &CommandKind, mut want: impl FnMut(Wanted)) {
 /// Returns true if commands are checked against their declarations, which test builds do unasked.
 #[inline]
 pub(crate) fn checks_declarations(is_asked: bool) -> bool {
-    (is_asked || cfg!(any(test, feature = "fault-injection")))
-        && !is_injected(Bug::RowUndeclaredUnchecked)
+    (is_asked || rowlock_proto::build::HAS_TEST_HOOKS) && !is_injected(Bug::RowUndeclaredUnchecked)
 }
 
 #[inline]

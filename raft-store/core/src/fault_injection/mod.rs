@@ -1,7 +1,7 @@
 //! Bugs that tests inject, one at a time, to check that the model and the fault suite find them.
 //!
-//! With the feature `fault-injection`, a test selects a bug for its thread with `inject`. Without it, every hook
-//! compiles to nothing. No shipped program has the feature.
+//! In a build with [`HAS_TEST_HOOKS`], a test selects a bug for its thread with [`inject`]. In any other, such as the
+//! one that ships, every hook compiles to nothing.
 //!
 //! No rule names a bug. A [`RuleBug`] takes effect through one of these hooks:
 //!
@@ -18,6 +18,8 @@
 
 pub(crate) mod hooks;
 mod rule_bug;
+
+use rowlock_proto::build::{HAS_TEST_HOOKS, require_test_hooks};
 
 pub use self::rule_bug::RuleBug;
 
@@ -62,37 +64,29 @@ pub enum Bug {
     MarkIgnored,
 }
 
-#[cfg(any(test, feature = "fault-injection"))]
 thread_local! {
     static INJECTED: std::cell::Cell<Option<Bug>> = const { std::cell::Cell::new(None) };
 }
 
 /// Injects one bug, or none, in this thread.
-#[cfg(any(test, feature = "fault-injection"))]
+#[inline]
+#[track_caller]
 pub fn inject(bug: Option<Bug>) {
+    require_test_hooks();
     INJECTED.set(bug);
 }
 
-#[cfg(any(test, feature = "fault-injection"))]
 #[inline]
 fn injected() -> Option<Bug> {
-    INJECTED.get()
+    if HAS_TEST_HOOKS { INJECTED.get() } else { None }
 }
 
-#[cfg(not(any(test, feature = "fault-injection")))]
+/// Injects the bug of this name in this thread, for tests of real processes. Without hooks, `name` is not called.
 #[inline]
-const fn injected() -> Option<Bug> {
-    None
-}
-
-/// Injects the bug of this name in this thread, for tests of real processes. Without the feature, `name` is not called.
-pub fn inject_named(name: fn() -> Option<String>) {
-    #[cfg(any(test, feature = "fault-injection"))]
-    if name().as_deref() == Some("row-undeclared") {
+pub fn inject_named(name: impl FnOnce() -> Option<String>) {
+    if HAS_TEST_HOOKS && name().as_deref() == Some("row-undeclared") {
         inject(Some(Bug::RowUndeclaredUnchecked));
     }
-    #[cfg(not(any(test, feature = "fault-injection")))]
-    let _: fn() -> Option<String> = name;
 }
 
 /// Returns true if this thread has injected `bug`.

@@ -284,14 +284,20 @@ fn check_row_eviction(history: &BoxedStrategy<Vec<(i64, Op)>>) {
     assert!(evicted.get() > 1_000, "{} were evicted", evicted.get());
 }
 
-/// Runs all `cases` with `LONG=1`. Otherwise it runs a tenth at a time, until enough events were evicted and reloaded.
+/// Runs the parts of `cases` that are in the `SLICE`.
 pub(super) fn check_eviction(cases: u32, history: &BoxedStrategy<Vec<(i64, Op)>>) {
-    let is_long = std::env::var_os("LONG").is_some();
-    let (cases, rounds_max) = if is_long { (cases, 1) } else { (cases / 10, 20) };
+    for seed in histories::seeds_of_parts(0x0051_ee9f) {
+        check_part(seed, cases / histories::PARTS, history);
+    }
+}
+
+/// Repeats with further seeds until enough events were evicted and reloaded.
+fn check_part(seed: u64, cases: u32, history: &BoxedStrategy<Vec<(i64, Op)>>) {
+    const ROUNDS_MAX: u64 = 20;
 
     let counted = Cell::new((0, 0));
-    for round in 0..rounds_max {
-        let outcome = runner(cases, 0x0051_ee9f + round).run(history, |history| {
+    for round in 0..ROUNDS_MAX {
+        let outcome = runner(cases, seed + round).run(history, |history| {
             let (evicting, (evicted, reloaded)) =
                 (run(history, Some(EvictingReplica::new())).1, counted.get());
             let evicting = evicting.expect("it was given one");

@@ -13,11 +13,25 @@ pub(super) fn runner(cases: u32, seed: u64) -> TestRunner {
     })
 }
 
-/// Runs histories until `commands_min` commands were compared, or a tenth of them without `LONG=1`. A seed always gives
-/// the same histories, of which the short run takes the first.
+/// The histories of each test are divided into this many parts, with a seed for each.
+pub(super) const PARTS: u32 = 10;
+
+/// Returns the seeds of the parts in the `SLICE`, or else that of the first part.
+pub(super) fn seeds_of_parts(first: u64) -> Vec<u64> {
+    // Each round of a part takes the next seed, so the parts' seeds lie far apart.
+    let all = (0..u64::from(PARTS)).map(|part| first + (part << 40));
+    rowlock_testing::slices::or_usual(all, [first])
+}
+
+/// Runs histories until `commands_min` commands were compared in all parts together. A seed always gives the same ones.
 pub(super) fn compare_histories(seed: u64, commands_min: u64, history: impl Fn() -> Histories) {
-    let divisor = if std::env::var_os("LONG").is_some() { 1 } else { 10 };
-    let (cases, commands_min) = (CASES / divisor, commands_min / u64::from(divisor));
+    for seed in seeds_of_parts(seed) {
+        compare_part(seed, commands_min / u64::from(PARTS), &history);
+    }
+}
+
+fn compare_part(seed: u64, commands_min: u64, history: &dyn Fn() -> Histories) {
+    let cases = CASES / PARTS;
     let mut commands = 0;
     for round in 0.. {
         let counted = Cell::new(0);

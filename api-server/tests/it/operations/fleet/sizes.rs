@@ -1,4 +1,4 @@
-//! The same story in fleets of 1 and 20 servers, and with `LONG=1` of 200. The test prints its counts, from which the
+//! The same story in fleets of 1 and 20 servers, and in one `SLICE` of 200. The test prints its counts, from which the
 //! manual's sizing page computes larger fleets.
 
 use std::collections::BTreeSet;
@@ -13,6 +13,7 @@ use ed25519_dalek::SigningKey;
 use rowlock_client::key::request_key;
 use rowlock_client::subject;
 use rowlock_client::types::OrganisationId;
+use rowlock_testing::slices;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 use tower::ServiceExt as _;
@@ -280,7 +281,7 @@ fn assert_alike(what: &str, loads: &[Load], count: impl Fn(&Load) -> usize) {
 
 #[test]
 fn provider_calls_and_log_entries_do_not_grow_with_the_fleet() {
-    let is_long = std::env::var_os("LONG").is_some();
+    let is_long = slices::has_long_case(1);
     let sizes: &[usize] = if is_long { &[1, 20, 200] } else { &[1, 20] };
     // In a large fleet, some reads come only every five minutes.
     let idle_time = Duration::from_secs(if is_long { 300 } else { 20 });

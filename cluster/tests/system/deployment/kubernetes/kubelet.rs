@@ -61,7 +61,7 @@ impl Kubelet {
         let mut helm = Command::new("../.ci/tool");
         helm.args(["helm", "template", "rowlock", "../deploy/helm/rowlock", "--namespace", "shop"])
             .args(["--values", &example, "--set", values]);
-        let convert = Process::start(&mut Command::new("../.ci/yaml-to-json"));
+        let convert = Process::start(&mut Command::new("../.ci/servers/yaml-to-json"));
         convert.write(&run(&mut helm).exits(0).stdout);
         self.objects = serde_json::from_value(convert.finish().json()).unwrap();
     }

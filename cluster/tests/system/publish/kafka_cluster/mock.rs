@@ -22,7 +22,7 @@ pub(super) struct MockCluster {
 impl MockCluster {
     pub(super) fn start() -> Self {
         let (reader, writer) = std::io::pipe().unwrap();
-        let mut command = Command::new("../.ci/message-broker");
+        let mut command = Command::new("../.ci/servers/message-broker");
         command.args(["kafka-cluster", "3"]);
         let mut cluster = Self {
             process: Process::with_stdout(command, writer),

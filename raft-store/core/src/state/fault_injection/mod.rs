@@ -3,23 +3,12 @@
 //! Each bug is one function that wraps a command: it changes the command or the state, runs the rule, and then
 //! restores or corrupts the state. The rules themselves know nothing of it.
 
-#[cfg(any(test, feature = "fault-injection"))]
 mod commands;
 
 use super::State;
 use crate::events::context::Context;
 
 impl State {
-    /// Without the feature `fault-injection`, no command is intercepted.
-    #[cfg(not(any(test, feature = "fault-injection")))]
-    pub(super) const fn intercept(
-        &mut self,
-        _: Option<super::events::Handle>,
-        _: &rowlock_types::Command,
-    ) -> Option<rowlock_types::Answer> {
-        None
-    }
-
     /// Restarts the full time of every hold, for `Bug::HoldsRenewed`.
     pub fn renew_holds(&mut self) {
         let now_ms = self.outbox.clock.now_ms;

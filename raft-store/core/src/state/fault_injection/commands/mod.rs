@@ -7,6 +7,7 @@ mod payments;
 mod queues;
 mod tickets;
 
+use rowlock_proto::build::HAS_TEST_HOOKS;
 use rowlock_types::{Answer, Command, Reply, Subject};
 
 use crate::events::context::Context;
@@ -37,6 +38,10 @@ impl State {
         found: Option<Handle>,
         command: &Command,
     ) -> Option<Answer> {
+        if !HAS_TEST_HOOKS {
+            return None;
+        }
+
         let bug = injected_rule_bug()?;
         let (_, implementation) = BUGS.into_iter().flatten().find(|(of, _)| *of == bug)?;
         // Some bugs read the answer, and must do the same on every replica.

@@ -1,3 +1,0 @@
-//! The version and commit of this program.
-
-pub const BUILD: rowlock_proto::build::Build = rowlock_proto::this_build!();

@@ -1,1 +1,0 @@
-../../raft-store/build.rs

@@ -1,0 +1,1 @@
+"""The parts of those benchmarks that are too large for one file."""

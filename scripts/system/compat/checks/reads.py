@@ -1,0 +1,112 @@
+"""Steps that compare stored state and interfaces with the record. None changes a recorded answer."""
+
+import json
+from collections.abc import Iterator
+
+from harness.errors import Failure
+from harness.timing import MINUTE
+from harness.values import JsonObject
+
+from compat import openapi, surface
+from compat.checks.session import Session
+from compat.compare import Finding, differences, gone
+
+
+def answers_are_the_same(session: Session) -> Iterator[Finding]:
+    yield from session.compare(session.record["answers"], lag_seconds_max=MINUTE)
+
+
+def answers_are_the_same_on_more_shards(session: Session) -> Iterator[Finding]:
+    """The list of all organisations has pages for each shard, so its items may be on other pages."""
+    answers = session.record["answers"]
+    yield from session.compare([it for it in answers if it["path"] != "/organisations"], lag_seconds_max=MINUTE)
+    found = {it["id"]: it for it in all_organisations(session)}
+    (recorded,) = [it["body"]["organisations"] for it in answers if it["path"] == "/organisations"]
+    yield from differences({it["id"]: it for it in recorded}, found, "all organisations")
+
+
+def all_organisations(session: Session) -> list[JsonObject]:
+    pages = [session.get("/organisations", "admin")]
+    while cursor := pages[-1].get("nextCursor"):
+        pages.append(session.get(f"/organisations?cursor={cursor}", "admin"))
+    return [it for page in pages for it in page["organisations"]]
+
+
+def last_writes_are_there(session: Session) -> Iterator[Finding]:
+    yield from session.compare(session.record["last"])
+
+
+def refusals_are_the_same(session: Session) -> Iterator[Finding]:
+    yield from session.compare(session.record["refusals"])
+
+
+def repeats_get_first_answers(session: Session) -> Iterator[Finding]:
+    yield from session.compare(session.record["repeats"])
+
+
+def audit_since(session: Session, head: JsonObject) -> Iterator[Finding]:
+    """Yields a finding unless `head`, with the changes after its revision, gives the cluster's head of today."""
+    file = session.playground.folder.parent / "head.json"
+    file.write_text(json.dumps(head))
+    try:
+        session.playground.rowctl("audit", "verify", head["event"], "--since", file)
+    except Failure as error:
+        yield f"{head['event']}: {error}"
+
+
+def audit_hashes_are_equal(session: Session) -> Iterator[Finding]:
+    for old in session.record["audits"]:
+        yield from audit_since(session, old["head"])
+
+
+def audit_hashes_are_restored(session: Session) -> Iterator[Finding]:
+    """A restored cluster has no old changes. Its audits begin at the backup's heads, which are the recorded ones."""
+    for old in session.record["audits"]:
+        try:
+            session.playground.rowctl("audit", "verify", old["head"]["event"])
+        except Failure as error:
+            yield f"{old['head']['event']}: {error}"
+        if not old["lapses"]:
+            yield from audit_since(session, old["head"])
+
+
+def histories_are_the_same(session: Session) -> Iterator[Finding]:
+    for old in session.record["audits"]:
+        event, revision = old["head"]["event"], old["head"]["revision"]
+        trail = [it for it in session.playground.rowctl("audit", "show", event)["trail"] if it["revision"] <= revision]
+        state = session.playground.rowctl("audit", "show", event, "--at-revision", revision)
+        yield from session.report.shorten(
+            list(differences(old, old | {"trail": trail, "state": state}, f"{event}: audit"))
+        )
+
+
+def plan_is_the_same(session: Session) -> Iterator[Finding]:
+    yield from differences(
+        session.record["plan"], session.playground.export_plan(session.known["hall"]["id"]), "seating plan: export"
+    )
+
+
+def no_route_is_gone(session: Session) -> Iterator[Finding]:
+    old, new = session.record["openapi"], session.get("/openapi.json")
+    yield from openapi.removals(old, new)
+    yield from openapi.new_requirements(old, new)
+
+
+def no_flag_is_gone(session: Session) -> Iterator[Finding]:
+    # In every release, a new cluster begins at the newest version.
+    newest = f"rowlock-node --initial-cluster-version is {session.cluster_version} by default"
+    yield from gone(set(session.record["flags"]) - {newest}, surface.flags(session.playground.programs))
+
+
+def no_output_is_gone(session: Session) -> Iterator[Finding]:
+    yield from gone(session.record["outputs"], surface.output_fields(session.playground))
+
+
+def no_metric_is_gone(session: Session) -> Iterator[Finding]:
+    session.playground.rowctl("backup", "create", session.playground.folder.parent / "new-backup")
+    yield from gone(session.record["metrics"], surface.metrics(session.playground))
+
+
+def backup_is_valid(session: Session) -> Iterator[Finding]:
+    session.playground.programs.run("rowctl", "backup", "verify", session.playground.folder.parent / "backup")
+    yield from ()
