@@ -18,7 +18,7 @@ TARGET = $${CARGO_TARGET_DIR:-target}
 COMPARISON = --manifest-path scripts/bench/comparison/Cargo.toml --target-dir "$(TARGET)"
 # Many tests wait for processes and timers, so it takes two for each core to keep the cores busy.
 TEST_THREADS ?= $(shell echo $$((2 * $$(nproc 2>/dev/null || echo 1))))
-# `make test` works without Python and git, but its pass is then not remembered.
+# `make test` works without git and the libraries' languages, but its pass is then not remembered.
 RECORD_PASS = $(shell .ci/tools/install --check checks 2>/dev/null && echo .ci/check test --record)
 
 up: build

@@ -32,6 +32,8 @@ class Record:
     # The time of its last run, in seconds since 1970.
     ran: float = 0
     has_failed: bool = False
+    # The slice to repeat after a failure. All cases at once are too long for a turn, so `SLICE=1/1` is not kept here.
+    failed_slice: list[int] | None = None
     # The number of the slice for its next turn.
     next_slice: int | None = None
 
@@ -83,14 +85,20 @@ class Memory:
         if not has_passed:
             record.passes = [it for it in record.passes if not it.startswith(key)]
             record.has_failed = True
-        elif key == self.key(group):
+            record.failed_slice = list(chosen) if chosen and chosen != WHOLE else record.failed_slice
+        elif key == self.key(group) and settles(chosen, record.failed_slice):
             record.passes = [*record.passes, f"{key} {chosen or ''}"][-PASSES_MAX:]
-            record.own, record.has_failed = self.own_hash(group), False
+            record.own, record.has_failed, record.failed_slice = self.own_hash(group), False, None
 
-        if chosen and chosen.total == group.slices:
-            record.next_slice = chosen.number % chosen.total + 1 if has_passed else chosen.number
+        if has_passed and chosen and chosen.total == group.slices:
+            record.next_slice = chosen.number % chosen.total + 1
 
         self.folder.mkdir(parents=True, exist_ok=True)
         partial = self.folder / f"{group.name}.{os.getpid()}"
         partial.write_text(json.dumps(dataclasses.asdict(record), indent=2))
         partial.replace(self.folder / f"{group.name}.json")
+
+
+def settles(passed: Slice | None, failed: list[int] | None) -> bool:
+    """A pass of another slice says nothing about a failure. A group may also have lost its slices since."""
+    return not failed or not passed or passed in (WHOLE, Slice(*failed))

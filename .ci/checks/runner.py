@@ -76,7 +76,10 @@ class Runner:
                 self.interrupted.set()
 
     def run_job(self, job: Job) -> Outcome:
-        if self.interrupted.is_set() or self.age > job.latest_start:
+        is_late = self.age > job.latest_start
+        if is_late and self.memory.read(job.group).has_failed:
+            return Outcome(job, "FAILED", remark="it failed last time, and there was no time to repeat it")
+        if is_late or self.interrupted.is_set():
             return Outcome(job, "left out")
         if unmet := [name for name in job.group.needs if not self.prepare(name)]:
             return Outcome(job, "FAILED", remark=f"could not run without {', '.join(unmet)}")

@@ -62,7 +62,11 @@ class Scheduler:
         if group.slices == 1:
             return None
 
-        number = self.memory.read(group).next_slice
+        record = self.memory.read(group)
+        if record.failed_slice:
+            return Slice(*record.failed_slice)
+
+        number = record.next_slice
         if number is None or number > group.slices:
             # Without a memory, a group that takes turns is first in line once in each round of commits.
             turns = self.history.position // (len(self.rotating) if group.when == "in turn" else 1)
@@ -107,8 +111,7 @@ class Scheduler:
 
         ages = {group.name: age for group in due if (age := self.age_of_change(group)) is not None}
         changed = sorted((group for group in due if group.name in ages), key=lambda group: ages[group.name])
-        newest = [group for group in changed if ages[group.name] == ages[changed[0].name]]
-        for group in fitting(newest, NEWEST_CHANGE_SECONDS):
+        for group in fitting(changed, NEWEST_CHANGE_SECONDS):
             promise(group, "its folders changed")
 
         waiting = sorted(due, key=self.place_in_line)

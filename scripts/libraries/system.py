@@ -166,7 +166,8 @@ def check_previous_release(folder: Path, playground: Playground, names: list[str
                 released.check_library(library, folder, api)
         languages = languages_of(source / "client", folder, folder / "driver", api, names)
         # Each release's own `cases.run` is called, so a new archive may need other arguments here.
-        released.cases.run(api, languages, new_organisation(api, "other")[1]["ROWLOCK_API_KEY"])
+        selection = released.cases.Selection(languages, [], is_long=slices.is_whole())
+        released.cases.run(api, selection, new_organisation(api, "other")[1]["ROWLOCK_API_KEY"])
 
 
 def check_cases(arguments: argparse.Namespace, playground: Playground, folder: Path) -> None:

@@ -324,7 +324,7 @@ PARTS = [
         "checks",
         "every group of checks, with all its slices",
         [Piece(WHOLE, all_slices)],
-        [needs.root, needs.LINT_TOOLS, needs.SYSTEM_TOOLS],
+        [needs.root, needs.LINT_TOOLS, needs.SYSTEM_TOOLS, needs.previous_commit],
         subject=Subject.SOURCE,
         checker=["."],
     ),

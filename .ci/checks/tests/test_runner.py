@@ -198,6 +198,24 @@ class Runner(unittest.TestCase):
             status, ran = self.check(*LATE)
             self.assertEqual((status, ran[0]), (1, failed))
 
+    def test_failure_is_settled_neither_by_another_slice_nor_by_lack_of_time(self):
+        self.table(group("one", more="slices = 3").replace("! grep -rs fault one", "test $SLICE != 5/7"))
+        for chosen, status in [("5/7", 1), ("6/7", 0)]:
+            with mock.patch.dict(os.environ, {"SLICE": chosen}):
+                self.assertEqual(self.check(), (status, [f"one:{chosen}"]))
+
+        self.assertEqual(self.check(*LATE), (1, ["one:5/7"]))
+        self.assertEqual(self.check("--budget", "--spent", str(75 * 60)), (1, []))
+
+    def test_fault_is_found_without_a_cache_behind_a_later_change_of_another_group(self):
+        self.table(*(group(name).replace("200", "100") for name in ROTATING))
+        self.write("two/planted", "fault")
+        self.commit()
+        self.commit("three/source", after=60)
+
+        status, ran = self.check(*LATE)
+        self.assertEqual((status, ran[:2]), (1, ["three", "two"]))
+
     def test_each_group_and_slice_comes_up_within_groups_times_slices_runs(self):
         self.table(group("guard", "always", more="slices = 5"), *(group(it, more="slices = 2") for it in ROTATING))
         owed = {f"guard:{k}/5" for k in range(1, 6)} | {f"{name}:{k}/2" for name in ROTATING for k in (1, 2)}

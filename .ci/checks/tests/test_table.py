@@ -33,9 +33,9 @@ class Table(unittest.TestCase):
         too_long = {name: total for name, total in seconds.items() if total > schedule.NEWEST_CHANGE_SECONDS}
         self.assertEqual(too_long, {}, "give these files to fewer groups, or the groups more slices")
 
-    def test_fixed_groups_and_the_longest_turn_fit_into_forty_minutes(self):
+    def test_listed_times_of_all_promised_groups_fit_into_forty_minutes(self):
         fixed = sum(group.seconds for group in GROUPS if group.when == "always" and group.cores != "beside")
-        self.assertLessEqual(fixed + max(group.seconds for group in ROTATING), 40 * 60)
+        self.assertLessEqual(fixed + schedule.NEWEST_CHANGE_SECONDS + max(group.seconds for group in ROTATING), 40 * 60)
 
     def test_contributing_states_the_numbers_of_runs(self):
         stated = re.search(r"each of the (\d+) groups", (ROOT / "CONTRIBUTING.md").read_text())

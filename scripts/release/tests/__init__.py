@@ -1,1 +1,1 @@
-"""Unit tests, which `.ci/tests/release-check` runs."""
+"""Unit tests, which `.ci/tests/python` runs."""

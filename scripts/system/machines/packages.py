@@ -25,9 +25,11 @@ from machines import host
 
 MONITORING = ["deploy/prometheus/prometheus.yml", "deploy/prometheus/alerts.yml", "deploy/grafana/rowlock.json"]
 SOURCES = [
-    *["Cargo.toml", "CHANGELOG.md", "docs", "scripts/build/deb"],
+    *["Cargo.toml", "CHANGELOG.md", "docs"],
     *["deploy/config", "deploy/debian", "deploy/systemd", *MONITORING],
 ]
+# Each commit has one of these. Release 0.3.0 has the second.
+DEB_SCRIPTS = ["scripts/build/deb", "scripts/deb"]
 COMPLETIONS = {"bash": "rowctl.bash", "zsh": "_rowctl", "fish": "rowctl.fish"}
 WEB_FOLDER = b"/api-server/shop/web"
 PATH_BYTES_MAX = 1024
@@ -79,7 +81,8 @@ def previous(programs: Path | None) -> Package:
     with tempfile.TemporaryDirectory(prefix="rowlock-release-") as folder:
         archive = Path(folder) / "source.tar"
         try:
-            host.run("git", "archive", "--output", archive, commit, *SOURCES, cwd=host.ROOT)
+            script = host.run("git", "ls-tree", "--name-only", commit, "--", *DEB_SCRIPTS, cwd=host.ROOT).split()
+            host.run("git", "archive", "--output", archive, commit, *SOURCES, *script, cwd=host.ROOT)
         except Failure as failure:
             raise Failure(f"{failure}\nIn a shallow clone, run: git fetch --unshallow") from None
         host.run("tar", "--extract", "--file", archive, cwd=Path(folder))
@@ -118,7 +121,8 @@ def cached(kind: str, source: Path, programs: Path) -> Package:
 
 
 def digest_of(source: Path, programs: Path) -> str:
-    sources = [file for name in SOURCES for file in [source / name, *sorted((source / name).rglob("*"))]]
+    names = [*SOURCES, *DEB_SCRIPTS]
+    sources = [file for name in names for file in [source / name, *sorted((source / name).rglob("*"))]]
     files = {str(file.relative_to(source)): file for file in sources if file.is_file()}
     files |= {name: programs / name for name in NAMES} | {"recipe": Path(__file__)}
 
@@ -181,5 +185,6 @@ def make(source: Path, programs: Path, folders: dict[str, str], version: str, ou
         "LD_LIBRARY_PATH": folders.get("rowlock-node", ""),
         "PATH": f"{wrapper.parent}:{os.environ['PATH']}",
     }
-    host.run("bash", source / "scripts/build/deb", root, version, output, variables=variables)
+    script = next(source / name for name in DEB_SCRIPTS if (source / name).exists())
+    host.run("bash", script, root, version, output, variables=variables)
     shutil.rmtree(root)
