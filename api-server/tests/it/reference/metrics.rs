@@ -25,19 +25,29 @@ fn fields(source: &str) -> impl Iterator<Item = (&str, &str)> {
     source.lines().filter_map(|line| line.trim().trim_start_matches("pub(crate) ").split_once(": "))
 }
 
+/// Returns the type of a field, or the expression that makes a variable, which begins with its type.
+fn type_of(name: &str, source: &str) -> Option<String> {
+    if let Some((_, declared)) = fields(source).find(|(field, _)| *field == name) {
+        return Some(declared.to_owned());
+    }
+    let (_, made) = source.split_once(&format!("let {name} = "))?;
+    Some(made.lines().next()?.replace("::<", "<"))
+}
+
 /// Returns the metrics that a file registers. Each is registered from a field, whose type gives its kind and labels.
 fn registered(path: &str, prefix: &str) -> Vec<Metric> {
     let source = page::read(path);
     let metric = |(at, _)| {
         let (before, call) = source.split_at(at);
-        let (call, _) = call.split_once(".clone()").unwrap();
+        let call = call.split(".clone()").next().unwrap();
+        // A metric that never changes is moved into the registry, and has a variable instead of a field.
+        let call = call.split(",\n        );").next().unwrap();
         let name = call.split('"').nth(1).unwrap();
         // The help text is an argument, or a variable that is set just before the call.
         let argument = call.split(");").next().unwrap().split('"').nth(3);
         let help = argument.or_else(|| before.rsplit('"').nth(1)).unwrap();
         let field = call.rsplit(['.', ' ']).next().unwrap();
-        let declared = fields(&source).find(|(name, _)| *name == field);
-        let (_, declared) = declared.unwrap_or_else(|| panic!("{path} has no field {field}"));
+        let declared = type_of(field, &source).unwrap_or_else(|| panic!("{path} lacks {field}"));
         let kind = ["Counter", "Gauge", "Histogram"].into_iter().find(|it| declared.contains(it));
         let mut labels = Vec::new();
         if let Some((set, _)) = declared.strip_prefix("Family<").and_then(|it| it.split_once(',')) {

@@ -36,9 +36,8 @@ async fn new_cluster_begins_at_the_newest_version_and_reports_it() {
     let cluster = Cluster::start(3);
     have_versions(&cluster, [5; 4]).await;
     assert_eq!(cluster.metric(1, "rowlock_cluster_version{", "shard=\"3\"").await, 5);
-    rowlock_proto::name_commit!();
-    let commit = format!("commit=\"{}\"", rowlock_proto::build::commit());
-    assert_eq!(cluster.metric(1, "rowlock_build_info", &commit).await, 1);
+    // Only a program's `main` names a commit.
+    assert_eq!(cluster.metric(1, "rowlock_build_info", "commit=\"unknown\"").await, 1);
     let refused = raise(&cluster, 0, 6).await.unwrap_err();
     assert!(refused.message().contains("version 6 is needed"), "{refused}");
 }
