@@ -41,7 +41,8 @@ fn registered(path: &str, prefix: &str) -> Vec<Metric> {
         let (before, call) = source.split_at(at);
         let call = call.split(".clone()").next().unwrap();
         // A metric that never changes is moved into the registry, and has a variable instead of a field.
-        let call = call.split(",\n        );").next().unwrap();
+        let arguments = call.split(");").next().unwrap().trim_end();
+        let call = arguments.strip_suffix(',').unwrap_or(call);
         let name = call.split('"').nth(1).unwrap();
         // The help text is an argument, or a variable that is set just before the call.
         let argument = call.split(");").next().unwrap().split('"').nth(3);
