@@ -256,6 +256,12 @@ impl Browser {
         self.call("Page.navigate", json!({"url": url})).await;
     }
 
+    /// Loads the page again, and waits until the old one is gone, so that its words are not taken for the new one's.
+    pub(crate) async fn reload(&mut self) {
+        self.run("window.isReplaced = true; location.reload()").await;
+        self.until("the reloaded page", "!window.isReplaced").await;
+    }
+
     /// Runs a script, awaits its promise, and returns the value.
     pub(crate) async fn run(&mut self, script: &str) -> Value {
         let params = json!({"expression": script, "awaitPromise": true, "returnByValue": true});

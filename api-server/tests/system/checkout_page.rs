@@ -30,10 +30,6 @@ async fn seats_in(server: &Server, event: &str, status: &str) -> Vec<String> {
     http!(server, anyone GET "/events/{event}/seats?status={status}").texts("/seats/*/id")
 }
 
-async fn reload(page: &mut Browser) {
-    page.call("Page.reload", json!({})).await;
-}
-
 #[tokio::test]
 async fn guest_changes_seats_types_address_and_card_on_one_page() {
     let server = server();
@@ -142,7 +138,7 @@ async fn guest_gets_expired_seats_again_and_waits_with_an_email_address_alone() 
     let first = seats_in(&server, &event, "RESERVED").await.remove(0);
     server.cluster.advance(101_000);
     http!(server, "bob" POST "/bookings" {"eventId": event, "seatIds": [first]} => 201);
-    reload(&mut page).await;
+    page.reload().await;
     page.see("Sorry, A1 has just gone.").await;
     page.check("expired-and-taken").await;
     page.click("Take A2 and A3 · $160.00").await;
@@ -169,7 +165,7 @@ async fn guest_gets_expired_seats_again_and_waits_with_an_email_address_alone() 
     page.click("Get ready").await;
     page.see("You are ready").await;
     server.cluster.advance(20 * 60_000);
-    reload(&mut page).await;
+    page.reload().await;
     page.click("Enter the waiting room").await;
     page.see("It is your turn").await;
     page.check("turn").await;

@@ -74,7 +74,7 @@ async fn guest_has_one_code_for_two_dates_and_gets_both_again_after_they_expire(
     ] {
         server.cluster.advance(ms);
         server.venue().await;
-        phone.run("document.body.replaceChildren(); location.reload()").await;
+        phone.reload().await;
         phone.see(words).await;
         phone.check(picture).await;
     }

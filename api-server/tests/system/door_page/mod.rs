@@ -161,7 +161,7 @@ async fn p7_offline_door_refuses_what_the_server_has_refused_also_after_a_reload
     phone.run("dispatchEvent(new Event('offline'))").await;
     scan_both(&mut phone).await;
 
-    phone.run("document.body.replaceChildren(); location.reload()").await;
+    phone.reload().await;
     phone.see("are in").await;
     phone.run("dispatchEvent(new Event('offline'))").await;
     scan_both(&mut phone).await;
@@ -283,7 +283,7 @@ async fn offline_door_knows_ticket_types_counts_and_who_left_by_another_door() {
     phone.see("Checked by this phone").await;
     phone.see("Come in Concession Check: With a student card").await;
     phone.see("1 of 2 are in").await;
-    phone.run("document.body.replaceChildren(); location.reload()").await;
+    phone.reload().await;
     phone.see("1 of 2 are in").await;
     phone.run("dispatchEvent(new Event('offline'))").await;
 
@@ -384,7 +384,7 @@ async fn offline_door_refuses_a_refunded_ticket_after_a_reload() {
     phone.run("navigator.serviceWorker.ready.then(() => true)").await;
 
     network.works.send_replace(false);
-    phone.run("document.body.replaceChildren(); location.reload()").await;
+    phone.reload().await;
     phone.see("0 of 1").await;
     phone.run("dispatchEvent(new Event('offline'))").await;
 
