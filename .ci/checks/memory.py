@@ -32,7 +32,7 @@ class Record:
     # The time of its last run, in seconds since 1970.
     ran: float = 0
     has_failed: bool = False
-    # The slice to repeat after a failure. All cases at once are too long for a turn, so `SLICE=1/1` is not kept here.
+    # The slice to repeat after a failure.
     failed_slice: list[int] | None = None
     # The number of the slice for its next turn.
     next_slice: int | None = None
@@ -85,7 +85,7 @@ class Memory:
         if not has_passed:
             record.passes = [it for it in record.passes if not it.startswith(key)]
             record.has_failed = True
-            record.failed_slice = list(chosen) if chosen and chosen != WHOLE else record.failed_slice
+            record.failed_slice = list(chosen) if chosen else None
         elif key == self.key(group) and settles(chosen, record.failed_slice):
             record.passes = [*record.passes, f"{key} {chosen or ''}"][-PASSES_MAX:]
             record.own, record.has_failed, record.failed_slice = self.own_hash(group), False, None

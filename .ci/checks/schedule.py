@@ -59,12 +59,12 @@ class Scheduler:
             return None
         if self.given:
             return self.given
-        if group.slices == 1:
-            return None
 
         record = self.memory.read(group)
         if record.failed_slice:
             return Slice(*record.failed_slice)
+        if group.slices == 1:
+            return None
 
         number = record.next_slice
         if number is None or number > group.slices:

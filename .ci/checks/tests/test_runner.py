@@ -207,6 +207,15 @@ class Runner(unittest.TestCase):
         self.assertEqual(self.check(*LATE), (1, ["one:5/7"]))
         self.assertEqual(self.check("--budget", "--spent", str(75 * 60)), (1, []))
 
+    def test_failure_of_all_slices_is_repeated_with_all_slices(self):
+        fails_if_whole = 'test "$SLICE" != 1/1'
+        groups = [group("one", more="slices = 3"), group("two", more="slices = 1")]
+        self.table(*(it.replace("! grep -rs fault", f"{fails_if_whole} #") for it in groups))
+        with mock.patch.dict(os.environ, {"SLICE": "1/1"}):
+            self.check()
+
+        self.assertEqual(self.check(), (1, ["one:1/1", "two:1/1"]))
+
     def test_fault_is_found_without_a_cache_behind_a_later_change_of_another_group(self):
         self.table(*(group(name).replace("200", "100") for name in ROTATING))
         self.write("two/planted", "fault")

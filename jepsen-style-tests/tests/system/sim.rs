@@ -66,7 +66,7 @@ fn p1_p2_p3_p4_p5_p6_hold_over_simulated_faults() {
 }
 
 #[test]
-fn promises_hold_under_every_kind_of_fault() {
+fn p1_p2_p3_p4_p5_p6_hold_under_every_kind_of_fault() {
     let swept = sweep_cleanly(&USUAL_SEEDS);
 
     assert_eq!(swept.verdict.not_run, Vec::<String>::new(), "every kind of fault happened");
