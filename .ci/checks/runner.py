@@ -196,4 +196,5 @@ def stop(process: subprocess.Popen[bytes]) -> None:
 
 
 def say(text: str) -> None:
-    print(f"== {text}", flush=True)
+    # One write, so that the lines of two threads stay apart.
+    print(f"== {text}\n", end="", flush=True)

@@ -12,7 +12,9 @@ from checks.table import Group
 
 # A group starts only if its listed time fits before this, in seconds from the start of the run.
 BUDGET_SECONDS = 39 * 60
-# The groups whose folders changed last get this much listed time even if the budget is used up.
+# The groups of this many latest changes are promised a run. It takes two, since work often ends with its manual.
+NEWEST_CHANGES = 2
+# They get at most this much listed time once the budget is used up.
 NEWEST_CHANGE_SECONDS = 5 * 60
 # Groups that have merely waited get at most this much listed time, so that a warm cache makes a run shorter.
 TURNS_SECONDS = 8 * 60
@@ -111,7 +113,9 @@ class Scheduler:
 
         ages = {group.name: age for group in due if (age := self.age_of_change(group)) is not None}
         changed = sorted((group for group in due if group.name in ages), key=lambda group: ages[group.name])
-        for group in fitting(changed, NEWEST_CHANGE_SECONDS):
+        newest_ages = sorted(set(ages.values()))[:NEWEST_CHANGES]
+        newest = [group for group in changed if ages[group.name] in newest_ages]
+        for group in fitting(newest, NEWEST_CHANGE_SECONDS):
             promise(group, "its folders changed")
 
         waiting = sorted(due, key=self.place_in_line)

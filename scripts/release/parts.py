@@ -26,7 +26,10 @@ FRESH_SEEDS = range(1_000_000, 1_000_000_000_000)
 FIVE_NODES_EVERY = 5
 MATRIX_SLICES = 8
 # Other parts run these groups of .ci/checks/table.toml, on optimised programs.
-GROUPS_OF_OTHER_PARTS = ["purchases", "newest-release", "all-releases", "rehearsal"]
+GROUPS_OF_OTHER_PARTS = [
+    *["purchases", "newest-release", "all-releases", "rehearsal"],
+    *["recorded-requests", "recorded-restores", "recorded-purchases"],
+]
 BENCH_PARTS = [
     *["purchase", "peak", "refunds", "local", "delayed", "rate"],
     *["memory", "feeds", "millions", "extras", "reports"],

@@ -220,7 +220,8 @@ class Runner(unittest.TestCase):
         self.table(*(group(name).replace("200", "100") for name in ROTATING))
         self.write("two/planted", "fault")
         self.commit()
-        self.commit("three/source", after=60)
+        for _ in range(3):
+            self.commit("three/source", after=60)
 
         status, ran = self.check(*LATE)
         self.assertEqual((status, ran[:2]), (1, ["three", "two"]))
