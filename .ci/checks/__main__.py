@@ -34,7 +34,7 @@ def parse_options(arguments: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("names", nargs="*", metavar="GROUP", help="a group, or the tier test, lint or system")
     parser.add_argument("--without", action="append", default=[], metavar="GROUP", help="leave it out; repeatable")
     parser.add_argument("--again", action="store_true", help="also run groups that have passed")
-    parser.add_argument("--changed", action="store_true", help="run only groups whose own folders have changed")
+    parser.add_argument("--changed", action="store_true", help="run only groups whose own folders differ from upstream")
     parser.add_argument("--budget", action="store_true", help="run what .ci/run would, within its time")
     parser.add_argument("--spent", type=int, default=0, metavar="SECONDS", help="time that the budget has used")
     parser.add_argument("--list", action="store_true", help="print what would run and why; run nothing")
@@ -43,8 +43,6 @@ def parse_options(arguments: Sequence[str]) -> argparse.Namespace:
     options = parser.parse_args(arguments)
     if options.budget and (options.names or options.without or options.again or options.changed):
         parser.error("--budget chooses the groups itself")
-    if options.record and len(options.names) != 1:
-        parser.error("--record needs one group")
     return options
 
 
@@ -73,11 +71,17 @@ def check(options: argparse.Namespace, root: Path) -> int:
     chosen = checks.named(options.names) if options.names else checks.groups
     chosen = [group for group in chosen if group not in checks.named(options.without)]
     if options.record:
+        if len(chosen) != 1:
+            raise Failure("--record needs one group")
         return record(options.record, chosen[0], known)
 
     scheduler = Scheduler(checks.groups, known, history.read(root), slices.given())
     if options.changed:
-        chosen = [group for group in chosen if group.own and scheduler.age_of_change(group) is not None]
+        chosen = [group for group in chosen if group.own and scheduler.history.differs_from_upstream(group.own)]
+        if not chosen:
+            print("No group owns a file that you have changed. `make check` also runs those that concern all files.")
+            return 0
+
     plan = scheduler.within_budget() if options.budget else scheduler.without_budget(chosen, options.again)
     if options.list:
         print_plan(plan)

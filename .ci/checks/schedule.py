@@ -2,19 +2,19 @@
 
 import math
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-from harness.slices import Slice
+from harness.slices import WHOLE, Slice
 
-from checks.history import History
+from checks.history import Change, History
 from checks.memory import Memory
 from checks.table import Group
 
 # A group starts only if its listed time fits before this, in seconds from the start of the run.
 BUDGET_SECONDS = 39 * 60
-# The groups of this many latest changes are promised a run. It takes two, since work often ends with its manual.
+# The groups of this many latest changes of code are promised a run, and separately those of the manual's latest change.
 NEWEST_CHANGES = 2
-# They get at most this much listed time once the budget is used up.
+# Each of the two kinds gets at most this much listed time once the budget is used up.
 NEWEST_CHANGE_SECONDS = 5 * 60
 # Groups that have merely waited get at most this much listed time, so that a warm cache makes a run shorter.
 TURNS_SECONDS = 8 * 60
@@ -94,6 +94,9 @@ class Scheduler:
         jobs = [self.job(group, "always") for group in due if group.when == "always"]
         jobs += self.turns([group for group in due if group.when == "in turn"])
 
+        # All slices at once can take an hour. Such a failure is reported again, and `make check` repeats it.
+        jobs = [replace(job, latest_start=-1) if job.slice == WHOLE and not self.given else job for job in jobs]
+
         planned = [job.group for job in jobs]
         return Plan(jobs, passed, [group for group in due if group not in planned])
 
@@ -111,11 +114,9 @@ class Scheduler:
             if self.memory.read(group).has_failed:
                 promise(group, "it failed last time")
 
-        ages = {group.name: age for group in due if (age := self.age_of_change(group)) is not None}
-        changed = sorted((group for group in due if group.name in ages), key=lambda group: ages[group.name])
-        newest_ages = sorted(set(ages.values()))[:NEWEST_CHANGES]
-        newest = [group for group in changed if ages[group.name] in newest_ages]
-        for group in fitting(newest, NEWEST_CHANGE_SECONDS):
+        changes = {group.name: self.changes_of(group) for group in due}
+        changed = sorted((group for group in due if changes[group.name]), key=lambda group: min(changes[group.name]))
+        for group in [*newest(changed, changes, is_code=True), *newest(changed, changes, is_code=False)]:
             promise(group, "its folders changed")
 
         waiting = sorted(due, key=self.place_in_line)
@@ -128,19 +129,31 @@ class Scheduler:
             offer(group, "its turn")
         return list(jobs.values())
 
-    def age_of_change(self, group: Group) -> float | None:
-        """Returns `None` if the group's own folders have not changed, and a smaller number for a later change."""
+    def changes_of(self, group: Group) -> list[Change]:
+        """Returns nothing if the group's own folders are as at its last pass."""
         at_last_pass = self.memory.read(group).own
         if at_last_pass == self.memory.own_hash(group):
-            return None
+            return []
 
-        age = self.history.age(group.own)
-        return math.inf if age is None and at_last_pass else age
+        long_ago = [Change(math.inf, is_code=True)] if at_last_pass else []
+        return list(self.history.changes(group.own)) or long_ago
 
     def place_in_line(self, group: Group) -> tuple[float, int]:
         """Among groups that never ran, each commit puts the next one first."""
         rotation = (self.rotating.index(group) - self.history.position) % len(self.rotating)
         return self.memory.read(group).ran, rotation
+
+
+def newest(groups: Sequence[Group], changes: dict[str, list[Change]], is_code: bool) -> list[Group]:
+    """Returns the groups that the latest changes of code, or of the manual, are promised."""
+    ages: dict[str, float] = {}
+    for group in groups:
+        if of_this_kind := [change.age for change in changes[group.name] if change.is_code == is_code]:
+            ages[group.name] = min(of_this_kind)
+
+    promised_ages = sorted(set(ages.values()))[: NEWEST_CHANGES if is_code else 1]
+    promised = [group for group in groups if ages.get(group.name) in promised_ages]
+    return fitting(sorted(promised, key=lambda group: ages[group.name]), NEWEST_CHANGE_SECONDS)
 
 
 def fitting(groups: Sequence[Group], seconds: int) -> list[Group]:

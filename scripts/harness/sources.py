@@ -23,6 +23,12 @@ def git(root: Path, *arguments: str) -> str:
 
 def files(root: Path, pathspecs: Sequence[str]) -> list[str]:
     """Returns the files that exist and are not ignored, whether they are committed or not."""
+    # Git 2.47 lists nothing for `a/b a/c :!*.md`, where only the exclusion lacks the common folder.
+    excluded = [it.removeprefix(":!") for it in pathspecs if it.startswith(":!")]
+    if excluded:
+        included = [it for it in pathspecs if not it.startswith(":!")]
+        return sorted(set(files(root, included)) - set(files(root, excluded)))
+
     listing = ["ls-files", "-z", "--cached", "--others", "--exclude-standard", "--", *pathspecs]
     if (root / ".git").exists():
         names = git(root, *listing)

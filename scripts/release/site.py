@@ -58,7 +58,8 @@ class Site:
                 f"{last[: len(self.commit)] or 'none'}: run `make package`, or `git switch --detach {self.commit}`"
             )
 
-        if changed := self.git("diff", "--name-only", "HEAD").splitlines():
+        untracked = self.git("ls-files", "--others", "--exclude-standard").splitlines()
+        if changed := self.git("diff", "--name-only", "HEAD").splitlines() + untracked:
             raise Failure(f"the checkout has changes: commit or stash {', '.join(changed)}")
 
 

@@ -187,7 +187,38 @@ class Runner(unittest.TestCase):
         self.check()
         self.commit("four/source")
         self.commit()
-        self.assertEqual(self.check("--changed"), (0, ["four"]))
+        self.assertEqual(self.check(*LATE), (0, ["test", "guard", "four", "one"]))
+
+    def test_changes_of_the_manual_take_no_time_from_the_change_of_code_before_them(self):
+        self.write("four/planted", "fault")
+        self.commit()
+        self.commit("one/page.md", after=60)
+        self.commit("three/page.md", after=60)
+
+        status, ran = self.check(*LATE)
+        self.assertEqual((status, ran[2:4]), (1, ["four", "three"]))
+
+    def test_merge_of_an_old_branch_is_a_new_change(self):
+        self.git("switch", "--create", "branch")
+        self.write("one/planted", "fault")
+        self.commit("one/source")
+        self.git("switch", "-")
+        self.commit()
+        self.git("merge", "--no-ff", "--no-edit", "branch")
+
+        self.check("--budget", "--list")
+        self.assertRegex(self.printed, r"(?m)^one .* its folders changed$")
+
+    def test_changed_groups_are_those_of_ones_own_commits_and_edits(self):
+        self.commit("one/source")
+        self.git("clone", ".", "../other")
+        self.root = self.folder / "other"
+        self.assertEqual(self.check("--changed"), (0, []))
+        self.assertIn("No group owns a file that you have changed", self.printed)
+
+        self.commit("two/source")
+        (self.root / "four/source").unlink()
+        self.assertEqual(self.check("--changed"), (0, ["two", "four"]))
 
     def test_failed_group_runs_with_its_slice_until_it_passes(self):
         self.table(group("one", more="slices = 3").replace("fault one", "fault code"), group("two"), group("three"))
@@ -215,6 +246,10 @@ class Runner(unittest.TestCase):
             self.check()
 
         self.assertEqual(self.check(), (1, ["one:1/1", "two:1/1"]))
+
+        # CI has no time for that, but must not hide it.
+        self.assertEqual(self.check("--budget"), (1, []))
+        self.assertIn("SLICE=1/1 .ci/check one", self.printed)
 
     def test_fault_is_found_without_a_cache_behind_a_later_change_of_another_group(self):
         self.table(*(group(name).replace("200", "100") for name in ROTATING))
@@ -269,6 +304,9 @@ class Runner(unittest.TestCase):
     def test_bad_input_is_refused_before_anything_runs(self):
         self.assertEqual(self.check("one", "fife"), (2, []))
         self.assertIn("there is no group fife", self.printed)
+
+        self.assertEqual(self.check("system", "--record", "true"), (2, []))
+        self.assertIn("--record needs one group", self.printed)
 
         with mock.patch.dict(os.environ, {"SLICE": "4/3"}):
             self.assertEqual(self.check(), (2, []))

@@ -211,7 +211,9 @@ class Check(unittest.TestCase):
         self.assertIn("A checker that has changed since found a broken promise here: 001-faults-f.", self.printed)
 
     def test_checker_that_changes_during_the_check_ends_it(self):
-        self.scripts["c"] = "echo new >short"
+        self.scripts["c"] = (
+            "echo new >short; git add short; git -c user.name=Test -c user.email=t@example.org commit -m ."
+        )
         self.assertEqual(self.check(), (2, "abc"))
         self.assertIn("the checker of short has changed", self.printed)
 
@@ -224,6 +226,10 @@ class Check(unittest.TestCase):
         self.scripts["a"] = "echo second >README.md"
         self.assertEqual(self.check(), (2, "a"))
         self.assertIn("commit or stash README.md", self.printed)
+
+    def test_file_that_was_never_committed_is_refused(self):
+        (self.checkout / "new.rs").touch()
+        self.assert_refused("commit or stash new.rs")
 
     def test_faulty_packages_are_refused(self):
         self.make_package(commits={"rowlock-api": "0123456789ab"})

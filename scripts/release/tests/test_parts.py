@@ -68,6 +68,18 @@ class Parts(unittest.TestCase):
         for name in parts.GROUPS_OF_OTHER_PARTS:
             self.assertIn(f"[groups.{name}]", source(".ci/checks/table.toml"))
 
+    def test_each_checker_has_its_own_script(self):
+        for part, script in [
+            ("ticket", "scripts/release/ticket.py"),
+            ("cargo-install", "scripts/release/ticket.py"),
+            ("compat", "scripts/system/compat/check"),
+            ("machines", "scripts/system/machines/check"),
+            ("faults", "jepsen-style-tests/src/main.rs"),
+            ("matrix", "api-server/tests/purchases/main.rs"),
+            ("bench", "scripts/bench/holds"),
+        ]:
+            self.assertIn(script, sources.files(ROOT, BY_NAME[part].checker))
+
     def test_every_part_of_the_benchmark_is_a_piece(self):
         words = re.findall(r'\("([\w-]+)", Part::\w+\)', source("scripts/bench/comparison/src/plan.rs"))
         self.assertEqual(parts.BENCH_PARTS, [*words, "reports"])
