@@ -88,7 +88,7 @@ pub(crate) fn row_keys<'a>(labels: impl Iterator<Item = &'a str> + Clone) -> Vec
     roman.collect::<Option<_>>().unwrap_or_else(|| labels.map(Key::of).collect())
 }
 
-/// What some labels say about the order in which a list has them.
+/// Says whether the labels of a list confirm its order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     /// They count up or down, so the order is right whatever happened to the list.

@@ -95,7 +95,7 @@ pub(super) const KINDS_NO_PLACE: &str = "aisle|gap|empty|void|blank|nothing|nose
     corredor|vazio|coluna|escada|gangpad|leeg|pilaar|trap|przejście|filar|schody|ulička|sloup|проход|колонна|лестница|\
     通路|柱|柱子|階段|通道|走道|过道|楼梯|樓梯|통로|기둥|계단";
 
-/// Those of [`KINDS_NO_PLACE`] that are listed in order to separate seats. The others may also pad a grid's rows.
+/// The kinds in [`KINDS_NO_PLACE`] that are listed in order to separate seats. The others may also pad a grid's rows.
 pub(super) const KINDS_AISLE: &str = "aisle|gap|pillar|gang|mittelgang|lücke|säule|saeule|pfeiler|allée|allee|couloir|\
     pilier|poteau|pasillo|pilar|corridoio|pilastro|corredor|gangpad|pilaar|przejście|filar|ulička|проход|通路|通道|走道|过道|통로";
 

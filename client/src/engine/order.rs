@@ -41,7 +41,7 @@ pub struct Order {
     pub attempt: Option<Attempt>,
     /// All refunds that are not paid yet. Each one's `state` says who has to act.
     pub owed: Vec<Refund>,
-    /// Those of `owed` that the shop's provider has to pay.
+    /// The refunds in `owed` that the shop's provider has to pay.
     #[cfg_attr(feature = "serde", serde(skip))]
     #[doc(hidden)]
     pub payable: Vec<Refund>,

@@ -1,4 +1,4 @@
-//! What has happened to a purchase, for the page of any of its bookings: that booking's moves, and the refunds of all.
+//! The history of a purchase, for the page of any of its bookings: that booking's moves, and the refunds of all.
 //!
 //! One refund can reach many dates, and its email links to only one of them. So every page states the whole sum.
 

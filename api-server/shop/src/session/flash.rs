@@ -36,7 +36,7 @@ pub(crate) enum Part {
     Payment,
     /// A payment that was refused because the order has changed. Its message stands above the places.
     ChangedOrder,
-    /// What a new hold could not keep of the one that it replaces, or why it was refused.
+    /// Names the settings that a new hold has lost from the one that it replaces, or the reason for its refusal.
     NewHold,
 }
 

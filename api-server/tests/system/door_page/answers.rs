@@ -1,4 +1,4 @@
-//! What the door page remembers of the server's answers. `answers.mjs` runs the page's scripts, and has the cases.
+//! The door page remembers the server's answers. `answers.mjs` runs the page's scripts, and has the cases.
 
 use std::path::Path;
 use std::process::Command;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{bail, ensure};
 use futures_util::future::join_all;
@@ -14,7 +14,7 @@ use rowlock_cluster_base::context::Context;
 use rowlock_location::Location;
 use rowlock_proto::v1;
 use tokio::net::TcpStream;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::member::Observed;
 use super::{Abandoned, History, Restore, Stores, cluster_of, member, records, superseded};

@@ -22,7 +22,7 @@ use crate::catalog::Catalog;
 /// Nodes ignore a report without this metadata.
 const SEALS_KEY: &str = "rowlock-seals";
 
-/// What a location says about the seal of one cluster.
+/// The state of one cluster's seal, as read from a location.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reading {
     /// The history that the cluster must be sealed for.

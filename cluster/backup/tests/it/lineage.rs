@@ -670,7 +670,7 @@ async fn successor_that_only_backups_or_an_earlier_release_tell_of_neither_seals
     assert_eq!(world.reading(&old).await, Reading::default());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn archive_of_a_slow_archiver_is_watched_for_longer() {
     let mut world = World { now_ms: to_ms(Timestamp::now()), ..World::new(false) };
     let mut old = world.selling("aa").await;
@@ -678,7 +678,7 @@ async fn archive_of_a_slow_archiver_is_watched_for_longer() {
     records::put(&world.location, "aa", &slow).await.unwrap();
     let catalog = world.catalog().await;
 
-    // The wait is what is tested: an archiver with the default interval is given up after 2.5 s.
+    // An archiver with the default interval is given up after 2.5 s of the paused clock.
     let write_late = Box::pin(async {
         tokio::time::sleep(std::time::Duration::from_secs(3)).await;
         world.archive(&mut old).await;
