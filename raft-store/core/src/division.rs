@@ -30,6 +30,7 @@ use crate::codec::{
 };
 use crate::feed::consumers::{Consumer, Consumers};
 use crate::record_key::{Owner, RecordKey};
+use crate::replay::FIRST_VERSION;
 use crate::restores::LosslessRestores;
 
 /// Reason why records can't be divided.
@@ -183,7 +184,7 @@ impl Division {
         shards: &mut S,
     ) -> Result<ClusterVersion, S::Error> {
         let (mut clock_ms, mut revision, mut leases) = (0, 0, 0);
-        let (mut version, mut lossless) = (ClusterVersion::V1, LosslessRestores::default());
+        let (mut version, mut lossless) = (FIRST_VERSION, LosslessRestores::default());
         let (mut events_created, mut old) = (BTreeMap::new(), BTreeMap::new());
         for shard in (0..self.from).map(ShardId) {
             let Some(record) = read(shards, shard, RecordKey::Shard, ShardRecord::decode)? else {

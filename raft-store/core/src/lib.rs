@@ -76,6 +76,12 @@
 //! what to load instead: `State::missing_for` names the rows that a command needs, and `State::apply_unless_cold` names
 //! an evicted event without applying anything. Replicas evict independently, so no answer may depend on what is cached.
 //!
+//! # Old logs
+//!
+//! A log that an earlier release wrote must replay to the same state, so a rule that changes keeps its older form. The
+//! shard's *cluster version*, which only a log entry raises, decides between the two. `replay.rs` names each such rule,
+//! and other code asks for it by that name: `self.outbox.rules().desk_has_own_end()`.
+//!
 //! # Reading order
 //!
 //! 1. `seats/mod.rs` and `seats/ownership.rs`: the states of a booking, and the only code that changes an owner.
@@ -101,6 +107,7 @@
 //! seats              who owns which seat, and the states of a booking (P1, P2)
 //! directory, feed, cluster       users and organisations; consumers; the cluster's record. They know no event
 //! outbox, request, restores, clock, cached, small_map, dirty, table, record_key, fault_injection
+//! replay             the rules that differ between cluster versions
 //! ```
 //!
 //! `state` looks up a command's event once, and passes it to the rule in a `Context`. Why a seat can't be sold twice
@@ -132,6 +139,7 @@ pub mod feed;
 mod outbox;
 pub mod payments;
 pub mod record_key;
+mod replay;
 mod request;
 mod restores;
 pub mod sales;

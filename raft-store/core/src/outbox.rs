@@ -10,6 +10,7 @@ use crate::clock::Clock;
 use crate::dirty::{Blocks, Dirty, Marks};
 use crate::fault_injection::hooks;
 use crate::record_key::{EventNo, RecordKey};
+use crate::replay::{FIRST_VERSION, Rules};
 use crate::restores::LosslessRestores;
 
 /// The state and output of the command that is being applied. It is a separate struct, so that a rule can record a
@@ -52,7 +53,7 @@ impl Default for Outbox {
     fn default() -> Self {
         Self {
             clock: Clock::default(),
-            version: ClusterVersion::V1,
+            version: FIRST_VERSION,
             revision: 0,
             lossless: LosslessRestores::default(),
             index: 0,
@@ -81,6 +82,12 @@ impl Outbox {
         (self.command, self.key) = (command.kind.code(), command.key);
         self.first_index = 0;
         self.touch(RecordKey::Shard);
+    }
+
+    /// Returns the rules of the cluster version in force.
+    #[inline]
+    pub(crate) const fn rules(&self) -> Rules {
+        Rules::of(self.version)
     }
 
     /// Raises the cluster version, unless it is as high already. Adds no change to the feed, since it concerns no event.

@@ -8,8 +8,8 @@ use crate::repository::{product_code, sources};
 const LAYERS: &[(&str, &str)] = &[
     (
         "raft-store/core",
-        "record_key < table < dirty < fault_injection < small_map < cached < clock < request < restores < outbox
-         < cluster < feed < directory < seats < events < sales < tickets < payments < codec < division < state",
+        "replay < record_key < table < dirty < fault_injection < small_map < cached < clock < request < restores
+         < outbox < cluster < feed < directory < seats < events < sales < tickets < payments < codec < division < state",
     ),
     ("raft-store", "engine raft < feed log < state < snapshot < state_machine < manual_driver store types"),
     ("node", "base < net < group < membership health < backup < monitoring < grpc < run"),

@@ -19,6 +19,7 @@ use crate::events::seat_maps::Part;
 use crate::events::waiting_room::WaitingRoom;
 use crate::events::waitlist::Waitlist;
 use crate::feed::consumers::Consumers;
+use crate::replay::Rules;
 use crate::restores::LosslessRestores;
 
 /// Encodes a record that is one value.
@@ -77,7 +78,7 @@ pub struct VersionRecord;
 impl VersionRecord {
     /// Returns `None` for version 1, whose programs don't know this record.
     pub fn encode(version: ClusterVersion) -> Option<Vec<u8>> {
-        (version > ClusterVersion::V1).then(|| encode(version.number(), 2))
+        Rules::of(version).stores_cluster_version().then(|| encode(version.number(), 2))
     }
 
     pub fn decode(bytes: &[u8]) -> Result<ClusterVersion, Error> {

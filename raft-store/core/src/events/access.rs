@@ -8,7 +8,6 @@
 //! Invariant: only renewals and bookings that were paid have a record, and none before version 3.
 
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::ChangeKind;
 use rowlock_types::access::{BookingAccess, ReplacementCause};
 
@@ -72,7 +71,7 @@ impl Context<'_> {
     }
 
     fn change_access(&mut self, seq: u32, change: impl FnOnce(&mut BookingAccess)) {
-        if self.outbox.version >= ClusterVersion::V3 {
+        if self.outbox.rules().records_links_and_replaced_codes() {
             change(self.event.access.entry(seq).or_default());
             self.outbox.touch(RecordKey::Access(self.event.no(), block(seq)));
         }

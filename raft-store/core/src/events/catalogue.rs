@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{Answer, ChangeKind, EXPIRE_MAX, EventPatch, EventState, Refusal, Reply};
 
 use super::context::Context;
@@ -63,7 +62,7 @@ impl Context<'_> {
             }
             if from_ms != to_ms {
                 let moved = Move { from_ms, to_ms };
-                if self.outbox.version >= ClusterVersion::V2 {
+                if self.outbox.rules().times_follow_date() {
                     self.follow_date_by_whole_days(moved);
                 }
                 self.note_new_date(moved);

@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 
 use rowlock_proto::BookingState;
 use rowlock_proto::ids::{BookingId, EventId, RequestKey, UserId};
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{Answer, BookingView, ChangeKind, Reply, SeatsReturned};
 
 use super::by_user::EventsByUser;
@@ -182,7 +181,7 @@ impl Context<'_> {
     pub(crate) fn next_seq(&mut self) -> u32 {
         // A restore may have lost bookings. Numbers are skipped after it, so that theirs are not issued again.
         let restore = self.outbox.lossless.last_lossy(self.outbox.revision);
-        if self.outbox.version >= ClusterVersion::V3
+        if self.outbox.rules().restore_skips_booking_numbers()
             && self.event.seats.skip_numbers(restore, self.outbox.clock.now_ms)
         {
             self.outbox.touch(RecordKey::Numbering(self.event.no()));
@@ -198,7 +197,7 @@ impl Context<'_> {
         // A restore may have lost later codes of a booking that is older than it.
         let restore = self.outbox.lossless.last_lossy(self.outbox.revision);
         let is_older = self.event.numbering().restore_before(seq) < restore;
-        if self.outbox.version < ClusterVersion::V4 || !is_older {
+        if !self.outbox.rules().restore_skips_ticket_versions() || !is_older {
             return next;
         }
 

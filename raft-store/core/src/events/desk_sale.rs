@@ -4,7 +4,6 @@
 //! online sale does not stop it. An end by hand, a cancellation and its grace period do.
 
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{Answer, BookingTerms, EventState, Refusal, Reply};
 
 use super::context::Context;
@@ -85,7 +84,7 @@ impl Context<'_> {
         at_desk: bool,
     ) -> Result<(), Refusal> {
         let clock_ms = self.outbox.clock.now_ms;
-        let at_desk = at_desk && self.outbox.version >= ClusterVersion::V2;
+        let at_desk = at_desk && self.outbox.rules().desk_has_own_end();
         match self.event.state_at(clock_ms) {
             EventState::Draft | EventState::Published | EventState::Paused => {}
             EventState::Ended if at_desk && self.event.is_ended_by_clock(clock_ms) => {}

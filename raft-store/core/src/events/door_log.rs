@@ -6,10 +6,10 @@
 use std::collections::BTreeMap;
 
 use rowlock_proto::ids::RequestKey;
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::doors::{Visit, Void};
 
 use crate::record_key::BOOKINGS_PER_BLOCK;
+use crate::replay::Rules;
 use crate::seats::bookings::Bookings;
 
 /// Limit of stored conflicts of one ticket; the oldest are dropped.
@@ -55,8 +55,8 @@ impl Note {
         self.conflicts.push(key);
     }
 
-    pub(crate) fn add_undone(&mut self, undone: Undone, version: ClusterVersion) {
-        let max = if version >= ClusterVersion::V3 { UNDONE_MAX } else { UNDONE_V2_MAX };
+    pub(crate) fn add_undone(&mut self, undone: Undone, rules: Rules) {
+        let max = if rules.remembers_more_undone_scans() { UNDONE_MAX } else { UNDONE_V2_MAX };
         if self.undone.len() >= max {
             self.undone.remove(0);
         }

@@ -25,12 +25,12 @@ use std::collections::BTreeSet;
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{Answer, EventState, Reply};
 
 use super::context::Context;
 use super::event::Event;
 use crate::record_key::RecordKey;
+use crate::replay::Rules;
 use crate::request::refuse;
 
 /// The cause of the stored state `Ended`.
@@ -110,12 +110,12 @@ impl Event {
     ///
     /// Version 1 did not record who ended a sale. If its end has passed, that was probably the clock, so the organiser
     /// may reopen it. It may also have been ended by hand before, so nothing else reopens it, and its desk is closed.
-    pub(crate) fn can_reopen(&self, clock_ms: u64, version: ClusterVersion) -> bool {
+    pub(crate) fn can_reopen(&self, clock_ms: u64, rules: Rules) -> bool {
         let is_unrecorded = self.state == EventState::Ended
             && self.lifecycle.ending == Ending::Unrecorded
             && self.has_end_passed(clock_ms)
             && !self.retention.is_archived();
-        version >= ClusterVersion::V2 && (is_unrecorded || self.is_ended_by_clock(clock_ms))
+        rules.ended_sale_can_reopen() && (is_unrecorded || self.is_ended_by_clock(clock_ms))
     }
 
     /// Returns an ended event to its earlier state, unless its end of sale has passed. The caller has checked that it
@@ -217,7 +217,7 @@ impl Context<'_> {
     }
 
     fn enter_ended(&mut self, ending: Ending) {
-        let is_recorded = self.outbox.version >= ClusterVersion::V2;
+        let is_recorded = self.outbox.rules().records_how_sale_ended();
         self.enter_state(EventState::Ended, |lifecycle| {
             lifecycle.pause_reason.clear();
             if is_recorded {
@@ -232,7 +232,8 @@ impl Context<'_> {
         match self.event.state_at(clock_ms) {
             EventState::Draft | EventState::Published | EventState::Paused => false,
             EventState::Ended => {
-                self.outbox.version < ClusterVersion::V2 || !self.event.is_ended_by_clock(clock_ms)
+                !self.outbox.rules().terms_outlast_online_sale()
+                    || !self.event.is_ended_by_clock(clock_ms)
             }
             EventState::Cancelled => true,
         }
@@ -244,7 +245,7 @@ impl Context<'_> {
         match self.event.state_at(clock_ms) {
             // A retry succeeds, even if it arrives after the end time that the original request set.
             _ if same => Ok(Reply::Done),
-            EventState::Ended if self.event.can_reopen(clock_ms, self.outbox.version) => {
+            EventState::Ended if self.event.can_reopen(clock_ms, self.outbox.rules()) => {
                 self.event.lifecycle.sale_ends_ms = ends_ms;
                 self.event.reopen_if_end_is_ahead(clock_ms);
                 self.outbox.touch(RecordKey::Lifecycle(self.event.no()));

@@ -28,7 +28,6 @@
 use std::ops::Range;
 
 use rowlock_proto::BookingState;
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{Answer, COLLECT_MAX, EventState, Reply};
 
 use super::context::Context;
@@ -234,7 +233,8 @@ impl Context<'_> {
             && self.event.state != EventState::Draft;
         // An event can last for months. Like an unsettled one, it is checked again a day later.
         let after_end_ms = self.event.archivable_at().saturating_add(self.event.lifecycle.lasts_ms);
-        let is_recent = self.outbox.version >= ClusterVersion::V2 && clock_ms < after_end_ms;
+        let is_recent =
+            self.outbox.rules().archiving_counts_from_event_end() && clock_ms < after_end_ms;
         if over && !is_recent && self.event.is_settled() {
             self.archive();
         }
@@ -267,7 +267,7 @@ impl Context<'_> {
     /// Returns true for the lead of a renewal that stays, so that staff can see who has declined or not answered.
     fn is_listed_renewal(&self, seq: u32) -> bool {
         let date = self.event.booking(seq).and_then(Booking::season);
-        self.outbox.version >= ClusterVersion::V4
+        self.outbox.rules().keeps_lapsed_renewals()
             && self.outbox.clock.now_ms < self.event.archivable_at()
             && date.is_some_and(|date| date.renewal && date.lead.is_none())
     }

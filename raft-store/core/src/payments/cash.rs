@@ -7,7 +7,6 @@
 //! - A return fee would leave an amount that coins can't pay: the fee is rounded as well.
 
 use rowlock_proto::currency::{cash_step, round_cash};
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::Tender;
 use rowlock_types::money::DirectSale;
 use rowlock_types::terms::RefundPolicy;
@@ -37,7 +36,7 @@ impl Event {
 impl Context<'_> {
     /// Returns true if `sale` pays what is `due`: exactly, or in cash and rounded.
     pub(super) fn pays(&self, sale: &DirectSale, due: u64) -> bool {
-        let may_round = sale.tender == Tender::Cash && self.outbox.version >= ClusterVersion::V2;
+        let may_round = sale.tender == Tender::Cash && self.outbox.rules().cash_may_be_rounded();
         sale.amount == due || (may_round && sale.amount == round_cash(due, self.event.cash_step()))
     }
 }

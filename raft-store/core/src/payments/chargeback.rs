@@ -11,7 +11,6 @@
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::ledger::RefundKind;
 use rowlock_types::legacy::CHARGEBACK_WON_REASON;
 use rowlock_types::money::{Chargeback, ChargebackOrder};
@@ -30,7 +29,7 @@ impl Context<'_> {
     ///
     /// This follows from the amounts, so the tickets admit again as soon as one of the chargebacks is reversed.
     pub(crate) fn is_wholly_charged_back(&self, booking: &Booking) -> bool {
-        if self.outbox.version < ClusterVersion::V5 {
+        if !self.outbox.rules().whole_chargeback_bars_tickets() {
             return false;
         }
         let Some(money) = booking.money.as_deref() else { return false };
@@ -72,7 +71,7 @@ impl Context<'_> {
         }
         let total = self.event.total_of(booking);
         let mut limit = booking.net_charged(total);
-        if self.outbox.version >= ClusterVersion::V3 {
+        if self.outbox.rules().chargeback_ignores_desk_payouts() {
             limit = limit.max(booking.disputable_despite_payouts(total));
         }
         if order.amount > limit {

@@ -23,7 +23,6 @@ use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_proto::shard::hash64;
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::ledger::RefundKind;
 use rowlock_types::legacy::EXCHANGED_REASON;
 use rowlock_types::money::{DirectSale, ExchangeOrder, Receipt};
@@ -224,8 +223,8 @@ impl Context<'_> {
         }
         let organiser = sold && principal == SYSTEM;
         // Only staff may give one date a seat that is kept for the whole season.
-        let may_take_kept_seats =
-            booking.season().is_none() || (organiser && self.outbox.version >= ClusterVersion::V4);
+        let may_take_kept_seats = booking.season().is_none()
+            || (organiser && self.outbox.rules().staff_may_take_kept_seats());
         let channel = if may_take_kept_seats { booking.terms.channel } else { 0 };
         Ok(Swap {
             seq,
@@ -277,7 +276,7 @@ impl Context<'_> {
             return Err(Refusal::of(ErrorCode::BookingNotFound));
         };
         let mut added = self.event.at_current_prices(&seats, &areas, &types);
-        if swap.stays.sold && self.outbox.version >= ClusterVersion::V2 {
+        if swap.stays.sold && self.outbox.rules().exchange_keeps_price_paid() {
             let priced_anew = self.event.keep_prices_paid(booking, &swap.given, &mut added, &types);
             self.event.check_types_on_sale(&priced_anew)?;
         }
@@ -289,7 +288,7 @@ impl Context<'_> {
             )?;
         }
         let (was, is) = (self.event.price_of(booking), self.event.price_of(&after));
-        if self.outbox.version >= ClusterVersion::V4
+        if self.outbox.rules().moved_discount_is_spent()
             && is.discount > was.discount
             && self.event.may_have_moved_discount(booking)
         {

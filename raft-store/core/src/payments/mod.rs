@@ -37,7 +37,6 @@ mod seasons;
 pub mod shares;
 
 use rowlock_proto::ids::{BookingId, OrganisationId, RequestKey};
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::ledger::{RefundDetail, RefundKind};
 use rowlock_types::shifts::Till;
 use rowlock_types::terms::TaxLine;
@@ -187,7 +186,7 @@ impl Context<'_> {
 
     /// Records the cause of the booking's refunds from number `first` on.
     fn record_cause(&mut self, seq: u32, first: u32, cause: Cause) {
-        if self.outbox.version < ClusterVersion::V3 {
+        if !self.outbox.rules().records_refund_causes() {
             return;
         }
 

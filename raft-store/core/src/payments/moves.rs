@@ -22,7 +22,6 @@
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::ledger::RefundKind;
 use rowlock_types::money::DirectSale;
 use rowlock_types::moves::{Funds, Handover, Move, MovePlan, MoveState};
@@ -264,7 +263,7 @@ impl Context<'_> {
         };
         let (before, first) = (self.revenue_of(seq), booking.next_refund());
         let returned = self.free_sold_places(seq, &numbers, is_all);
-        if self.outbox.version >= ClusterVersion::V4 {
+        if self.outbox.rules().move_takes_its_reduction() {
             // The rest of the reduction goes with the moved places, so a later exchange must not use it again.
             let remaining = self.event.price_of(self.event.find_booking(id)?).reduction;
             self.change_money(seq, |money| money.adjustments.reduction = remaining);

@@ -5,13 +5,13 @@
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::money::ExchangeOrder;
 use rowlock_types::{AreaLine, Cart, Refusal, check_cart};
 
 use super::RefundParts;
 use super::exchange::places_not_taken_again;
 use crate::events::event::Event;
+use crate::replay::Rules;
 use crate::request::require;
 use crate::sales::terms::ticket_type::days_cutoff_ms;
 use crate::seats::booking::{Booking, Place};
@@ -42,7 +42,7 @@ impl Event {
         booking: &Booking,
         order: &ExchangeOrder,
         by_customer: bool,
-        (now_ms, version): (u64, ClusterVersion),
+        (now_ms, rules): (u64, Rules),
     ) -> Result<ChangeQuote, Refusal> {
         require(booking.state() == BookingState::Confirmed, ErrorCode::BookingStateConflict)?;
         let given = self.places_to_refund(booking, &order.give, &order.give_seats)?;
@@ -51,7 +51,7 @@ impl Event {
         let changed = if order.take.count() == 0 {
             Changed { total: old_total - given.price, returned: given.numbers.len() }
         } else {
-            self.exchanged(booking, &given.numbers, &order.take, (now_ms, version))?
+            self.exchanged(booking, &given.numbers, &order.take, (now_ms, rules))?
         };
 
         let surplus = old_total.saturating_sub(changed.total);
@@ -78,7 +78,7 @@ impl Event {
         booking: &Booking,
         given: &[u32],
         take: &Cart,
-        (now_ms, version): (u64, ClusterVersion),
+        (now_ms, rules): (u64, Rules),
     ) -> Result<Changed, Refusal> {
         check_cart(take)?;
         // The price of the best seats depends on which are free when the exchange is applied.
@@ -95,11 +95,11 @@ impl Event {
 
         let line = |&(area, count): &(u16, u32)| AreaLine { area, count, price: 0 };
         let areas: Vec<AreaLine> = take.areas.iter().map(line).collect();
-        let cutoff_ms = days_cutoff_ms(now_ms, version);
+        let cutoff_ms = days_cutoff_ms(now_ms, rules);
         let types = self.resolve_known_type_names(&take.types, take.count(), cutoff_ms)?;
 
         let mut added = self.at_current_prices(&take.seats, &areas, &types);
-        if version >= ClusterVersion::V2 {
+        if rules.exchange_keeps_price_paid() {
             let priced_anew = self.keep_prices_paid(booking, given, &mut added, &types);
             self.check_types_on_sale(&priced_anew)?;
         }

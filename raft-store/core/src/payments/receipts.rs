@@ -10,7 +10,6 @@
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, UserId};
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::money::Paper;
 use rowlock_types::{Answer, Reply, invalid};
 
@@ -40,7 +39,7 @@ impl Context<'_> {
         }
         // Since version 2 messages have a limit of their own, so that they can't use up the room for receipts. At that
         // limit the oldest is forgotten.
-        let are_apart = self.outbox.version >= ClusterVersion::V2;
+        let are_apart = self.outbox.rules().messages_have_own_limit();
         let is_message = |it: &Paper| are_apart && it.place >= FIRST_MESSAGE;
         let same_kind = known.iter().filter(|it| is_message(it) == is_message(document));
         let is_full = same_kind.count() >= DOCUMENTS_MAX;

@@ -13,7 +13,6 @@ use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_proto::shard::hash64;
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::ledger::RefundKind;
 use rowlock_types::legacy::REJECTED_REASON;
 use rowlock_types::terms::{Price, TaxLine};
@@ -180,7 +179,7 @@ impl Context<'_> {
         let seq = booking.seq();
         let reason = order.reason.clone();
         // From version 4 the reason is ordinary text, and the verdict marks its refund (`mark_rejection`).
-        let is_rejected = self.outbox.version < ClusterVersion::V4
+        let is_rejected = !self.outbox.rules().verdict_marks_rejection()
             && reason == REJECTED_REASON
             && self.event.risk.notes.contains_key(&seq);
         let kind = if is_rejected { RefundKind::Rejection } else { RefundKind::Places };
@@ -212,7 +211,9 @@ impl Context<'_> {
         let numbers: Vec<u32> = of_review.map(|(number, _)| number).collect();
 
         // Key 0 belongs to no request.
-        if self.outbox.version >= ClusterVersion::V4 && key != RequestKey(0) && !numbers.is_empty()
+        if self.outbox.rules().verdict_marks_rejection()
+            && key != RequestKey(0)
+            && !numbers.is_empty()
         {
             self.change_money(seq, |money| {
                 for detail in &mut money.links.refunds {

@@ -17,7 +17,6 @@
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, UserId};
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::money::seasons::{RENEWAL_MS_MAX, SeasonAmendment, SeasonDate};
 use rowlock_types::{Answer, AreaLine, ChangeKind, Command, Refusal, invalid};
 
@@ -39,7 +38,7 @@ impl Context<'_> {
         command: &Command,
         asked: &SeasonDate,
     ) -> Option<BookingId> {
-        if self.outbox.version < ClusterVersion::V4 || !asked.renewal {
+        if !self.outbox.rules().recognises_amended_renewal() || !asked.renewal {
             return None;
         }
         let KeyOwner::Booking(seq) = self.event.key_owner((command.principal, command.key))? else {

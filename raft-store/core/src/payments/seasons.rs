@@ -24,7 +24,6 @@ use std::collections::BTreeSet;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, UserId};
 use rowlock_proto::shard::hash64;
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::imports::BarcodeHash;
 use rowlock_types::money::combined::CombinedOrder;
 use rowlock_types::money::seasons::{
@@ -200,7 +199,7 @@ impl Context<'_> {
     fn season_terms(&self, hold: &SeasonHold) -> Result<BookingTerms, Refusal> {
         let (event, now_ms) = (&*self.event, self.outbox.clock.now_ms);
         let is_public = !hold.desk && !hold.date.renewal;
-        if hold.desk && self.outbox.version >= ClusterVersion::V4 {
+        if hold.desk && self.outbox.rules().desk_sells_seasons_until_own_end() {
             event.check_desk_state(now_ms)?;
             event.check_desk_period(now_ms, 0)?;
         } else {
@@ -271,7 +270,7 @@ impl Context<'_> {
                 Place::Seat(seat) => numbers.contains(&number).then_some(seat),
                 Place::Area(_) => None,
             }));
-        if self.outbox.version >= ClusterVersion::V4 {
+        if self.outbox.rules().shared_seats_stay_kept() {
             let channel_of = |seat: &u32| self.event.terms.as_deref()?.allocated.get(seat).copied();
             seats.retain(|seat| channel_of(seat) == Some(booking.terms.channel));
         }

@@ -15,7 +15,6 @@ use std::sync::Arc;
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::seat_map::REMOVED_REASON;
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{Answer, ChangeKind, Refusal, Reply};
 
 use super::hold::check_seats_free;
@@ -39,7 +38,7 @@ impl Blocked {
 impl Context<'_> {
     /// Blocks free seats, all or none. Seats that are blocked already take the new reason, unless they were removed.
     pub(crate) fn block_seats(&mut self, seats: &[u32], reason: &str) -> Answer {
-        if self.outbox.version < ClusterVersion::V4 {
+        if !self.outbox.rules().only_plan_change_removes_seats() {
             return self.block_as(seats, reason, reason == REMOVED_REASON);
         }
 

@@ -19,7 +19,6 @@
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, UserId};
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::access::{Correction, ReplacementCause};
 use rowlock_types::{Answer, Buyer, BuyerRules, Refusal, Reply, SYSTEM};
 
@@ -116,7 +115,7 @@ impl Context<'_> {
             !booking.state().was_sold() && booking.season().is_some_and(|date| date.renewal);
 
         let had_buyer = self.event.buyers.get(seq).is_some()
-            || (self.outbox.version >= ClusterVersion::V3
+            || (self.outbox.rules().deleted_buyer_can_be_replaced()
                 && self.event.buyers.is_address_deleted(seq));
         require(principal != SYSTEM || is_desk_sale || had_buyer, ErrorCode::NotAllowed)?;
         require(is_desk_sale || correction != Some(Correction::KeepCodes), ErrorCode::NotAllowed)?;
@@ -141,7 +140,7 @@ impl Context<'_> {
         let booking = self.event.find_booking(id)?;
         let seq = booking.seq();
         let was_sold = booking.state().was_sold();
-        let is_renewal = self.outbox.version >= ClusterVersion::V4
+        let is_renewal = self.outbox.rules().unpaid_renewal_can_end_links()
             && booking.season().is_some_and(|date| date.renewal);
 
         let email = buyer.map_or("", |buyer| &buyer.email);
@@ -152,7 +151,7 @@ impl Context<'_> {
             && !old_email.is_empty()
             && booking.season().is_some_and(|date| date.lead.is_none());
         let is_replaced = is_changed
-            && self.outbox.version >= ClusterVersion::V2
+            && self.outbox.rules().checks_changed_address()
             && self.change_address(id, email)?;
 
         // The tickets may have gone to a wrong address, so a new address renews their codes, unless a seller has asked
@@ -202,9 +201,10 @@ impl Context<'_> {
         let address = AddressNote { key, of_account: false };
         // From version 4 on, a late payment that is being refunded counts as sold, so that it can follow its purchase.
         let is_past_limits = state.was_sold()
-            || (state == BookingState::RefundDue && self.outbox.version >= ClusterVersion::V4);
+            || (state == BookingState::RefundDue
+                && self.outbox.rules().late_payment_skips_address_limits());
         // The further dates of a renewal get their buyer late, and no limit applies to them.
-        let is_renewal = self.outbox.version >= ClusterVersion::V4
+        let is_renewal = self.outbox.rules().renewal_skips_address_limits()
             && booking.season().is_some_and(|date| date.renewal);
         if !is_past_limits && !is_renewal {
             self.check_address(booking, address, Step::Identify)?;
@@ -229,7 +229,7 @@ impl Context<'_> {
         let booking = self.event.find_booking(id)?;
         let owner = booking.user;
 
-        let needs_code = |place: u32| match self.outbox.version >= ClusterVersion::V4 {
+        let needs_code = |place: u32| match self.outbox.rules().renews_codes_of_barred_tickets() {
             true => self.may_still_admit(booking, place),
             false => self.check_ticket_unused(id, place).is_ok(),
         };
@@ -283,7 +283,7 @@ impl Context<'_> {
         step: Step,
     ) -> Result<(), Refusal> {
         match self.event.buyers.address_of(booking.seq()) {
-            Some(address) if self.outbox.version >= ClusterVersion::V2 => {
+            Some(address) if self.outbox.rules().limits_apply_by_address() => {
                 self.check_address(booking, address, step)
             }
             Some(_) | None => Ok(()),

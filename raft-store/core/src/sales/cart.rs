@@ -12,7 +12,6 @@ use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_proto::shard::hash64;
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{
     Answer, AreaLine, BookingTerms, Cart, ChangeKind, Command, EventState, Refusal, Together,
     check_cart,
@@ -26,6 +25,7 @@ use crate::events::context::Context;
 use crate::events::deadlines::Deadline;
 use crate::events::event::Event;
 use crate::events::terms::window::{check_sale, check_sale_period, check_state};
+use crate::replay::Rules;
 use crate::request::{fingerprint, refuse, require};
 use crate::seats::booking::{Booking, Request, RequestFingerprint, seat_count};
 
@@ -108,7 +108,7 @@ impl Context<'_> {
 
     fn choose_free_places(&mut self, buyer: Buyer<'_>, cart: &Cart) -> Result<Choice, Refusal> {
         let clock_ms = self.outbox.clock.now_ms;
-        let under = buyer.check_sale(self.event, clock_ms, self.outbox.version)?;
+        let under = buyer.check_sale(self.event, clock_ms, self.outbox.rules())?;
         let user = buyer.user();
         let cutoff_ms = self.days_cutoff_ms();
         check_seats_free(self.event, &cart.seats)?;
@@ -152,7 +152,7 @@ impl Context<'_> {
             // Ticket types are checked later, together with those of the places that stay.
             Some(stays) => {
                 // The exchange accepts a type that is off sale only for a place that keeps the price that was paid.
-                let types = if stays.sold && self.outbox.version >= ClusterVersion::V4 {
+                let types = if stays.sold && self.outbox.rules().exchange_keeps_type_off_sale() {
                     self.event.resolve_known_type_names(&cart.types, count, cutoff_ms)?
                 } else {
                     self.event.resolve_type_names(&cart.types, count, cutoff_ms)?
@@ -323,9 +323,9 @@ impl Buyer<'_> {
         self,
         event: &Event,
         clock_ms: u64,
-        version: ClusterVersion,
+        rules: Rules,
     ) -> Result<BookingTerms, Refusal> {
-        let desk_has_own_end = version >= ClusterVersion::V2;
+        let desk_has_own_end = rules.desk_has_own_end();
         match self {
             Self::New { code, .. } => check_sale(event, clock_ms, code),
             Self::Subscriber { under, .. } => Ok(under),

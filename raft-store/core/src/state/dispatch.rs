@@ -188,7 +188,9 @@ impl State {
             CommandKind::UserList(list) => {
                 self.directory.apply_user_list_command(outbox, principal, list)
             }
-            CommandKind::Consumer(consumer) if outbox.version >= ClusterVersion::V3 => {
+            CommandKind::Consumer(consumer)
+                if outbox.rules().recognises_repeated_consumer_commands() =>
+            {
                 self.consumers.apply_once(outbox, &mut self.consumer_requests, key, consumer)
             }
             CommandKind::Consumer(consumer) => self.consumers.apply(outbox, consumer),

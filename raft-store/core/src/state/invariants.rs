@@ -224,7 +224,7 @@ impl State {
             if !settled || check_sale(event, now_ms, "").is_err() {
                 continue;
             }
-            let cutoff_ms = days_cutoff_ms(now_ms, self.outbox.version);
+            let cutoff_ms = days_cutoff_ms(now_ms, self.outbox.rules());
             for wish in list.heads.values().filter(|wish| fits_by_full_scan(wish, event, cutoff_ms))
             {
                 found

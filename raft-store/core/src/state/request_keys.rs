@@ -7,7 +7,6 @@
 //! Invariants: there is at most one key for each venue, event and ticket, and none under version 1.
 
 use rowlock_proto::ids::RequestKey;
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{Answer, Command, CommandKind};
 
 use super::State;
@@ -39,7 +38,7 @@ impl State {
         // A refusal or a repeat makes no change, and must not replace the key.
         if let Some(subject) = subject
             && self.revision() > revision
-            && self.version() >= ClusterVersion::V2
+            && self.outbox.rules().stores_request_keys()
         {
             self.request_keys.insert(subject, command.key);
             self.outbox.touch(RecordKey::RequestKey(subject));

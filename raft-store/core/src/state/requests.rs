@@ -25,7 +25,6 @@ use bincode::{Decode, Encode};
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey};
 use rowlock_proto::shard::{Slot, hash64};
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::attributes::Holder;
 use rowlock_types::requests::{RequestId, RequestProgress, StepOrigin};
 use rowlock_types::waiting_room::QueueReply;
@@ -195,7 +194,7 @@ impl State {
             outcome: entry.outcome.clone(),
         };
         let entry = self.journal.get(id, self.clock_ms());
-        (self.version() >= ClusterVersion::V3).then(|| entry.map(progress).unwrap_or_default())
+        self.outbox.rules().has_request_journal().then(|| entry.map(progress).unwrap_or_default())
     }
 
     pub(super) fn finish_request(

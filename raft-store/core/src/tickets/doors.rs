@@ -154,8 +154,8 @@ impl Context<'_> {
 
     /// Remembers that a scan's admission was ended, so that a retry of the scan changes nothing.
     pub(crate) fn note_undone(&mut self, seq: u32, place: u32, undone: Undone) {
-        let version = self.outbox.version;
-        self.change_door_note(seq, place, |note| note.add_undone(undone, version));
+        let rules = self.outbox.rules();
+        self.change_door_note(seq, place, |note| note.add_undone(undone, rules));
     }
 
     /// Counts an admission at a door.

@@ -20,7 +20,6 @@ use std::collections::BTreeMap;
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey};
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::doors::{Attendance, Visit};
 use rowlock_types::{Answer, Redeemed};
 
@@ -54,7 +53,7 @@ impl Context<'_> {
         };
 
         // P7. Whole seconds are compared, since a door may send its times without fractions.
-        if self.outbox.version >= ClusterVersion::V4 && entry.at_ms / 1_000 > at_ms / 1_000 {
+        if self.outbox.rules().refuses_stale_check_out() && entry.at_ms / 1_000 > at_ms / 1_000 {
             return refuse(ErrorCode::TicketNotRedeemed);
         }
 
@@ -78,7 +77,7 @@ impl Context<'_> {
     /// Records a visit, unless a later one is known.
     pub(super) fn note_visit(&mut self, seq: u32, place: u32, visit: Visit) {
         let known = self.event.doors.visit(seq, place);
-        if self.outbox.version >= ClusterVersion::V2
+        if self.outbox.rules().records_visits()
             && known.is_none_or(|known| known.entered_ms <= visit.entered_ms)
         {
             self.change_door_note(seq, place, |note| note.visit = Some(visit));

@@ -33,7 +33,6 @@ use std::collections::BTreeMap;
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{OrganisationId, UserId};
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::access::Grant;
 use rowlock_types::accounts::SecretHash;
 use rowlock_types::organisations::{Invitation, Invite, Legal, MemberRole, Membership};
@@ -331,7 +330,7 @@ impl Directory {
         let Some(organisation) = self.organisations.get_mut(&id) else {
             return refuse(ErrorCode::OrganisationNotFound);
         };
-        let changed = if outbox.version >= ClusterVersion::V3 {
+        let changed = if outbox.rules().records_authors_of_grants() {
             organisation.apply_with_grants(outbox, principal, command)
         } else {
             organisation.apply(outbox.clock.now_ms, principal, command)

@@ -22,7 +22,6 @@ use rowlock_proto::backup::restores;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, OrganisationId, UserId};
 use rowlock_proto::shard::{hash64, mix64};
-use rowlock_proto::version::ClusterVersion;
 pub use rowlock_types::organisations::RunningNumber;
 use rowlock_types::{Answer, Reply, SYSTEM};
 
@@ -75,7 +74,8 @@ impl LastNumbers {
         let latest = self.0.iter().last().map_or(0, |(&(series, _), _)| series);
         let restores = restores(outbox.revision);
         let last_lossy = outbox.lossless.last_lossy(outbox.revision);
-        if outbox.version < ClusterVersion::V2 || latest >> RESTORES_SHIFT >= last_lossy {
+        if !outbox.rules().restore_begins_receipt_series() || latest >> RESTORES_SHIFT >= last_lossy
+        {
             return latest;
         }
         // The random bits tell two restores apart even if the backup's clock is ahead of both.

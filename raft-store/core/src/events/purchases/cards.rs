@@ -22,7 +22,6 @@
 use std::collections::BTreeSet;
 
 use rowlock_proto::ids::BookingId;
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::Answer;
 use rowlock_types::purchases::{Card, Departure, NewCard};
 
@@ -35,7 +34,7 @@ const VERSIONS_MAX: usize = 4;
 impl Context<'_> {
     /// Records the cards of a sold season ticket, if it has no record of them yet. Returns true if it has cards.
     pub(crate) fn record_cards(&mut self, seq: u32) -> bool {
-        if self.outbox.version < ClusterVersion::V4 {
+        if !self.outbox.rules().records_season_cards() {
             return false;
         }
         if self.event.purchases.get(seq).is_some_and(|record| !record.cards.is_empty()) {

@@ -13,7 +13,6 @@
 
 use rowlock_proto::currency::steps;
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::terms::{TicketType, TypePrice, WHOLE, about, round_to_step};
 use rowlock_types::{Answer, AreaLine, Refusal, Reply};
 
@@ -22,6 +21,7 @@ use crate::events::context::Context;
 use crate::events::event::Event;
 use crate::events::terms::Terms;
 use crate::record_key::RecordKey;
+use crate::replay::Rules;
 use crate::request::{refuse, reject};
 use crate::seats::booking::{Place, Typed};
 use crate::seats::priced_seats::PricedSeats;
@@ -249,13 +249,13 @@ impl Event {
 
 /// Returns the time against which ticket types are checked for expiry. It is 0 in cluster version 1, which also sells
 /// days that are over.
-pub(crate) fn days_cutoff_ms(clock_ms: u64, version: ClusterVersion) -> u64 {
-    if version >= ClusterVersion::V2 { clock_ms } else { 0 }
+pub(crate) fn days_cutoff_ms(clock_ms: u64, rules: Rules) -> u64 {
+    if rules.ticket_types_expire() { clock_ms } else { 0 }
 }
 
 impl Context<'_> {
     pub(crate) fn days_cutoff_ms(&self) -> u64 {
-        days_cutoff_ms(self.outbox.clock.now_ms, self.outbox.version)
+        days_cutoff_ms(self.outbox.clock.now_ms, self.outbox.rules())
     }
 
     /// Puts these types on sale, in this order. Places that are held or sold keep their types.

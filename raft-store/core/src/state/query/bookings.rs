@@ -164,7 +164,7 @@ impl State {
         by_customer: bool,
     ) -> Result<ChangeQuote, ErrorCode> {
         let (event, booking) = self.find_booking(id).ok_or(ErrorCode::BookingNotFound)?;
-        let at = (self.outbox.clock.now_ms, self.version());
+        let at = (self.outbox.clock.now_ms, self.outbox.rules());
         event.quote_change(booking, order, by_customer, at).map_err(|refusal| refusal.code)
     }
 

@@ -60,7 +60,7 @@ impl State {
             life: lifecycle,
             cancellation: event.grace_period.map(|it| it.view()),
             desk_ends_ms: event.lifecycle.desk_ends_ms,
-            can_reopen: event.can_reopen(clock.now_ms, self.outbox.version),
+            can_reopen: event.can_reopen(clock.now_ms, self.outbox.rules()),
         }
     }
 
