@@ -1,10 +1,10 @@
-//! Imports the concerts of a catalogue, or a season in a table, as events.
+//! Imports the events of a schedule from a table.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use anyhow::{Context as _, anyhow, bail};
+use anyhow::{Context as _, bail};
 use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
@@ -24,20 +24,21 @@ use rowlock_proto::seat_map::SeatMap;
 use serde::Serialize;
 
 use super::preview::Preview;
-use crate::concerts::{self, Drafts, Terms};
 use crate::currency::Currency;
 use crate::draft::VenueDraft;
 use crate::load::{Loaded, find_events, load};
-use crate::nyphil::{self, Calendar, Concert};
 use crate::sale::SaleRule;
+use crate::schedule::{self, Drafts, Terms};
 use crate::target::ClusterTarget;
 use crate::venue_rule::{Seating, VenueRule};
 use crate::{Refused, clashes, hall, preview, text};
 
+const FILE_BYTES_MAX: u64 = 256 << 20;
+
 #[derive(Clone, Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("seats").required(true))]
 pub struct ImportArgs {
-    /// A table of events as CSV, xlsx or ods, or programmes of the performance history as JSON.
+    /// A table of events as CSV, xlsx or ods.
     file: PathBuf,
     /// The encoding of files that are neither UTF-8 nor UTF-16, such as windows-1252.
     #[arg(long, value_name = "NAME")]
@@ -45,20 +46,20 @@ pub struct ImportArgs {
     /// The sheet of a workbook that has several.
     #[arg(long, value_name = "NAME")]
     sheet: Option<String>,
-    /// Table: column mapping, as date=HEADER,time=HEADER,name=HEADER and further home, away, hall, price and
+    /// Column mapping, as date=HEADER,time=HEADER,name=HEADER and further home, away, hall, price and
     /// "price CATEGORY". #3 is the third column, - is none, and ignore=HEADER skips one. Known headers need not be named.
     #[arg(long, value_parser = season::parse_columns)]
     columns: Option<Mapping>,
-    /// Table: how to read dates such as 03/04/2027: day-first or month-first.
+    /// How to read dates such as 03/04/2027: day-first or month-first.
     #[arg(long, value_name = "ORDER")]
     date_order: Option<Order>,
-    /// Table: import only the lines that name this hall, and leave out the others, such as away games.
+    /// Import only the lines that name this hall, and leave out the others, such as away games.
     #[arg(long, value_name = "NAME")]
     hall: Option<String>,
     /// Sell every event in this venue. Lines of a table that name another hall are refused: see --hall.
     #[arg(long, group = "seats")]
     venue: Option<VenueId>,
-    /// Seats for each venue of the catalogue, as "NAME=SEATS;NAME=ID;*=SEATS": a number draws a hall of that size, an
+    /// Seats for each hall of the table, as "NAME=SEATS;NAME=ID;*=SEATS": a number draws a hall of that size, an
     /// id is an existing venue.
     #[arg(long, group = "seats", value_name = "RULE")]
     map_by_venue: Option<VenueRule>,
@@ -72,10 +73,7 @@ pub struct ImportArgs {
     /// Start of sales: 90d-before, 12h-before, 2027-01-15 (midnight at the venue), 2027-01-15T10:00:00Z or now.
     #[arg(long, value_name = "RULE", default_value = "90d-before")]
     sale_start: SaleRule,
-    /// Years to move every date by. Past events can be imported, but not sold.
-    #[arg(long, default_value_t = 0, allow_hyphen_values = true, value_parser = clap::value_parser!(i32).range(-1000..=1000))]
-    shift_years: i32,
-    /// Import only events on or after this day, in local time and after the shift.
+    /// Import only events on or after this day, in local time.
     #[arg(long)]
     from: Option<Date>,
     /// Import only events on or before this day, likewise.
@@ -84,7 +82,7 @@ pub struct ImportArgs {
     /// Import at most this number of events, in the file's order.
     #[arg(long)]
     limit: Option<usize>,
-    /// Time zone of places whose zone is not known, such as Europe/Vienna.
+    /// Time zone of the halls that --map-by-venue draws, such as Europe/Vienna.
     #[arg(long, value_parser = zone)]
     time_zone: Option<TimeZone>,
     /// Duration of a hold, in seconds.
@@ -111,7 +109,7 @@ fn zone(name: &str) -> Result<TimeZone, String> {
 /// Result of an import of events.
 #[derive(Clone, Debug, Serialize)]
 pub struct Report {
-    /// Concerts in the file.
+    /// Events in the file.
     pub concerts: usize,
     /// Of these, left out by --hall, --from, --to and --limit.
     pub left_out: usize,
@@ -135,14 +133,13 @@ pub struct Report {
 }
 
 pub async fn import(args: &ImportArgs, context: &Context) -> anyhow::Result<Report> {
-    let catalogue = read_file(args)?;
+    let text = read_file(args)?;
     let terms = Terms {
         venues: match (args.venue, &args.map_by_venue) {
             (Some(venue), _) => VenueRule::all(venue),
             (None, Some(rule)) => rule.clone(),
             (None, None) => bail!("one of --venue and --map-by-venue is needed"),
         },
-        prices: args.prices.clone(),
         currency: args.currency.clone(),
         sale_start: args.sale_start,
         hold_ttl_ms: args.hold_seconds * 1_000,
@@ -152,25 +149,23 @@ pub async fn import(args: &ImportArgs, context: &Context) -> anyhow::Result<Repo
     let needs_cluster = !args.dry_run || terms.venues.existing().next().is_some();
     let client = if needs_cluster { Some(context.connect().await?) } else { None };
     let existing = existing(client.as_ref(), &terms.venues).await?;
-    let (read, columns, mut notes, elsewhere) = match catalogue {
-        Catalogue::Programmes(concerts) => (concerts, Vec::new(), Vec::new(), 0),
-        Catalogue::Table(text) => {
-            let table = read_season(&text, args, &terms.venues, &existing)?;
-            let refused = |it: season::Refusal| Refused { what: it.place, reason: it.reason };
-            let concerts =
-                table.events.into_iter().map(|it| it.map(Concert::from).map_err(refused));
-            (concerts.collect(), table.columns, table.notes, table.left_out)
-        }
-    };
-    let total = read.len() + elsewhere;
-    let (concerts, refused) = choose(read, args);
-    let left_out = total - concerts.len() - refused.len();
-    let now_ms = u64::try_from(Timestamp::now().as_millisecond()).context("read the clock")?;
-    let mut drafts = concerts::drafts(&concerts, &terms, &existing, now_ms)
-        .map_err(|error| anyhow!("{error}"))
-        .context("invalid import options, nothing changed")?;
+
+    let Import { events: lines, left_out: elsewhere, columns, mut notes, .. } =
+        read_season(&text, args, &terms.venues, &existing)?;
+    let total = lines.len() + elsewhere;
+    let (events, refused) = choose(lines, args);
+    let left_out = total - events.len() - refused.len();
+
+    let now = Timestamp::now();
+    let now_ms = u64::try_from(now.as_millisecond()).context("read the clock")?;
+    let mut drafts = schedule::drafts(&events, &terms, &existing, now_ms);
     drafts.refused.splice(0..0, refused);
-    notes.extend(catalogue_notes(&concerts, now_ms, !columns.is_empty()));
+
+    let past = events.iter().filter(|event| event.begins < now).count();
+    if past > 0 {
+        notes.push(format!("{past} events lie in the past and can't be sold; check their dates"));
+    }
+
     let stored = match &client {
         // A warning must not stop the import, so a shard that is down only shortens the list.
         Some(client) if !existing.is_empty() => client.events().await.unwrap_or_default(),
@@ -229,35 +224,24 @@ pub async fn import(args: &ImportArgs, context: &Context) -> anyhow::Result<Repo
     })
 }
 
-enum Catalogue {
-    Programmes(Vec<Result<Concert, Refused>>),
-    Table(String),
-}
-
-fn read_file(args: &ImportArgs) -> anyhow::Result<Catalogue> {
+fn read_file(args: &ImportArgs) -> anyhow::Result<String> {
     let sheet = args.sheet.as_deref();
-    let text = text::read_table(&args.file, nyphil::FILE_BYTES_MAX, args.encoding, sheet)?;
-    if text.len() as u64 > nyphil::FILE_BYTES_MAX {
-        bail!("{} is larger than {} bytes", args.file.display(), nyphil::FILE_BYTES_MAX);
+    let text = text::read_table(&args.file, FILE_BYTES_MAX, args.encoding, sheet)?;
+    if text.len() as u64 > FILE_BYTES_MAX {
+        bail!("{} is larger than {FILE_BYTES_MAX} bytes", args.file.display());
     }
-    let wrong = |error: String| anyhow!(error).context(format!("read {}", args.file.display()));
-    // A table's title may be in square brackets too.
+
+    // The table's parser would take JSON for headers, and ask for a date column. A bracket alone doesn't
+    // tell, because a table's title may be in square brackets too.
     let start = text.trim_start_matches(|letter: char| letter == '[' || letter.is_whitespace());
-    if !start.starts_with(['{', ']']) {
-        if args.shift_years != 0 {
-            bail!("--shift-years applies only to JSON programmes, not to tables");
-        }
-        return Ok(Catalogue::Table(text));
+    if start.starts_with(['{', ']']) {
+        bail!(
+            "{} is JSON, but a schedule must be a table; save it as CSV, xlsx or ods, with the \
+             columns date, time and name",
+            args.file.display()
+        );
     }
-    if args.columns.is_some() || args.date_order.is_some() || args.hall.is_some() {
-        bail!("--columns, --date-order and --hall apply only to tables");
-    }
-    let calendar = Calendar {
-        shift_years: args.shift_years,
-        fallback_zone: args.time_zone.clone(),
-        ..Calendar::default()
-    };
-    nyphil::concerts(&text, &calendar).map(Catalogue::Programmes).map_err(wrong)
+    Ok(text)
 }
 
 fn read_season(
@@ -301,22 +285,25 @@ fn hall_of(
     }
 }
 
-/// Returns the concerts that the arguments select, and those that can't be imported.
-fn choose(read: Vec<Result<Concert, Refused>>, args: &ImportArgs) -> (Vec<Concert>, Vec<Refused>) {
+/// Returns the events that the arguments select, and the lines that can't be imported.
+fn choose(
+    lines: Vec<Result<season::Event, season::Refusal>>,
+    args: &ImportArgs,
+) -> (Vec<season::Event>, Vec<Refused>) {
     let mut refused = Vec::new();
-    let mut concerts = Vec::new();
-    for concert in read {
-        match concert {
-            Ok(concert) => concerts.push(concert),
-            Err(reason) => refused.push(reason),
+    let mut events = Vec::new();
+    for line in lines {
+        match line {
+            Ok(event) => events.push(event),
+            Err(refusal) => refused.push(Refused { what: refusal.place, reason: refusal.reason }),
         }
     }
-    concerts.retain(|concert| {
-        args.from.is_none_or(|from| concert.day >= from)
-            && args.to.is_none_or(|to| concert.day <= to)
+
+    events.retain(|event| {
+        args.from.is_none_or(|from| event.day >= from) && args.to.is_none_or(|to| event.day <= to)
     });
-    concerts.truncate(args.limit.unwrap_or(usize::MAX));
-    (concerts, refused)
+    events.truncate(args.limit.unwrap_or(usize::MAX));
+    (events, refused)
 }
 
 /// Returns the existing venues that the rule names, with their maps.
@@ -336,22 +323,6 @@ async fn existing(
         venues.insert(id, VenueDraft { id, doc, map, map_bytes: bytes.into() });
     }
     Ok(venues)
-}
-
-fn catalogue_notes(concerts: &[Concert], now_ms: u64, is_table: bool) -> Vec<String> {
-    let mut notes = Vec::new();
-    let untimed = concerts.iter().filter(|concert| concert.time_unknown).count();
-    if untimed > 0 {
-        notes.push(format!("{untimed} concerts have no time in the catalogue; 19:30 was taken"));
-    }
-    let past =
-        |concert: &&Concert| u64::try_from(concert.begins.as_millisecond()).unwrap_or(0) < now_ms;
-    let past = concerts.iter().filter(past).count();
-    if past > 0 {
-        let advice = if is_table { "check their dates" } else { "--shift-years moves them" };
-        notes.push(format!("{past} concerts lie in the past and can't be sold; {advice}"));
-    }
-    notes
 }
 
 async fn put(

@@ -1,8 +1,8 @@
 //! Venues, events and orders from files.
 //!
-//! Owns: reading catalogues ([`nyphil`]), the rules by which an operator fills in what a catalogue lacks
-//! ([`currency`], [`sale`], [`venue_rule`], [`hall`]), the resulting drafts ([`draft`], [`concerts`]), and loading
-//! drafts into a cluster ([`load`]). Files are read by [`text`], and seasons and plans of seats by `rowlock_client::plan`.
+//! Owns: the rules by which an operator fills in what a schedule lacks ([`currency`], [`sale`], [`venue_rule`],
+//! [`hall`]), the resulting drafts ([`draft`], [`schedule`]), and loading drafts into a cluster ([`load`]). Files are
+//! read by [`text`], and seasons and plans of seats by `rowlock_client::plan`.
 //!
 //! Must not: print. Progress goes to a progress bar.
 //!
@@ -12,20 +12,19 @@
 //! - Nothing is written before every input has been read and found right.
 
 pub mod clashes;
-pub mod concerts;
 pub mod currency;
 pub mod draft;
 pub mod events;
 pub mod hall;
 pub mod hall_plans;
 pub mod load;
-pub mod nyphil;
 pub mod orders;
 pub mod plan_changes;
 mod plan_file;
 pub(crate) mod preview;
 pub mod sale;
 pub mod sample;
+pub mod schedule;
 pub mod spreadsheet;
 pub mod target;
 pub mod text;

@@ -12,27 +12,26 @@ use jiff::civil::{Time, Weekday};
 use jiff::{SignedDuration, Timestamp};
 use rowlock_client::plan::layout::Arrangement;
 use rowlock_client::plan::prices::PriceRule;
-use rowlock_client::plan::{csv, pretix};
+use rowlock_client::plan::table::{Mapping, Table};
+use rowlock_client::plan::{csv, pretix, season};
 use rowlock_client::types::{EventSpec, OrganisationId};
 use rowlock_client::{Client, Error, key, subject};
 use rowlock_facts::attributes::keys::event::RUN;
 use rowlock_facts::attributes::{self, Patch};
-use rowlock_proto::ErrorCode;
 use rowlock_proto::seat_map::flag;
+use rowlock_proto::{ErrorCode, EventId};
 
-use super::concerts::{self, Terms};
 use super::currency::Currency;
 use super::draft::{EventDraft, VenueDetails, VenueDraft, event_id};
 use super::load::{Loaded, load as load_drafts};
-use super::nyphil::{self, Calendar, Concert};
-use super::sale::SaleRule;
 use super::target::ClusterTarget;
-use super::venue_rule::VenueRule;
 
 const HALL: &str = include_str!("../../assets/sample/concert-hall.json");
 const STADIUM: &str = include_str!("../../assets/sample/baseball-stadium.csv");
-const CONCERTS: &str = include_str!("../../assets/sample/concerts.json");
+const CONCERTS: &str = include_str!("../../assets/sample/concerts.csv");
 
+const HALL_ZONE: &str = "America/New_York";
+const HALL_CURRENCY: &str = "USD";
 const STADIUM_ZONE: &str = "Asia/Taipei";
 
 pub const DAY_MS: u64 = 24 * 3_600_000;
@@ -40,6 +39,8 @@ pub const DAY_MS: u64 = 24 * 3_600_000;
 const FIRST_CONCERT_DAYS: i64 = 14;
 /// Concerts later than this are not on sale yet.
 const ON_SALE_DAYS: u64 = 90;
+/// The sale of those later concerts opens so many days before each.
+const LATER_SALE_DAYS: u64 = 30;
 /// Time between the start of the sale and the load: a node's clock may be behind ours.
 const SALE_BEGAN_MS: u64 = 60_000;
 const HOLD_TTL_MS: u64 = 600_000;
@@ -135,7 +136,7 @@ pub async fn found_theatre(client: &Client) -> anyhow::Result<()> {
 pub fn drafts(now: Timestamp) -> anyhow::Result<Sample> {
     let now_ms = u64::try_from(now.as_millisecond()).context("read the clock")?;
     let (hall, stadium) = (hall()?, stadium()?);
-    let mut events = hall_events(&hall, now, now_ms)?;
+    let mut events = concerts(&hall, now, now_ms)?;
     events.extend(games(&stadium, now, now_ms)?);
     let theatre = theatre()?;
     events.extend(season(&theatre, now, now_ms)?);
@@ -219,7 +220,7 @@ fn hall() -> anyhow::Result<VenueDraft> {
         name: "Sample Concert Hall".to_owned(),
         city: "New York".to_owned(),
         country: "United States".to_owned(),
-        time_zone: "America/New_York".to_owned(),
+        time_zone: HALL_ZONE.to_owned(),
         ..VenueDetails::default()
     };
     VenueDraft::new(details, map).context("read the sample hall")
@@ -244,51 +245,64 @@ fn stadium() -> anyhow::Result<VenueDraft> {
     VenueDraft::new(details, map).context("read the sample stadium")
 }
 
-/// The concerts, all in our hall.
-fn hall_events(hall: &VenueDraft, now: Timestamp, now_ms: u64) -> anyhow::Result<Vec<EventDraft>> {
-    let concerts = shifted_concerts(now)?;
-    let existing = BTreeMap::from([(hall.id, hall.clone())]);
-    let (soon, later): (Vec<_>, Vec<_>) = concerts.into_iter().partition(|concert| {
-        u64::try_from(concert.begins.as_millisecond())
-            .is_ok_and(|begins_ms| begins_ms < now_ms + ON_SALE_DAYS * DAY_MS)
-    });
-    let began = SaleRule::At { ms: now_ms - SALE_BEGAN_MS };
+/// The concerts, all in our hall. Their dates are moved by whole weeks, so that the first one lies ahead and all keep
+/// their weekday.
+fn concerts(hall: &VenueDraft, now: Timestamp, now_ms: u64) -> anyhow::Result<Vec<EventDraft>> {
+    let concerts = read_concerts(hall).context("read the sample concerts")?;
+    let first = concerts.iter().map(|concert| concert.event.begins).min();
+    let first = first.context("find a concert in the sample")?;
+    let gap_days = now.duration_since(first).as_hours() / 24 + FIRST_CONCERT_DAYS;
+    let shift = jiff::Span::new().try_weeks(gap_days.div_euclid(7) + 1)?;
+
     let mut events = Vec::new();
-    for (concerts, sale_start) in [(soon, began), (later, SaleRule::Before { hours: 30 * 24 })] {
-        let terms = Terms {
-            venues: VenueRule::all(hall.id),
-            prices: Some(rule("Premium=145,Stalls=95,Circle=62,Boxes=110")?),
-            currency: currency("USD")?,
-            sale_start,
-            hold_ttl_ms: HOLD_TTL_MS,
-            seats_per_user_max: 0,
+    for Concert { id, description, event } in concerts {
+        let day = event.day.checked_add(shift)?;
+        let begins = event.zone.to_timestamp(day.to_datetime(event.time))?;
+        let mut spec = EventSpec {
+            name: event.name,
+            description,
             category: "concert".to_owned(),
+            currency: HALL_CURRENCY.to_owned(),
+            prices: event.prices,
+            ..spec_at(hall, begins, now_ms)?
         };
-        let drafts = concerts::drafts(&concerts, &terms, &existing, now_ms)
-            .map_err(|error| anyhow!(error))?;
-        if let Some(refused) = drafts.refused.into_iter().next() {
-            return Err(refused).context("read the sample concerts");
+        if spec.date_ms >= now_ms + ON_SALE_DAYS * DAY_MS {
+            spec.sale_start_ms = spec.date_ms - LATER_SALE_DAYS * DAY_MS;
         }
-        events.extend(drafts.events);
+        events.push(EventDraft { id, spec, map_bytes: hall.map_bytes.clone() });
     }
     Ok(events)
 }
 
-/// The concerts with their dates moved by whole weeks, so that the first one lies ahead and all
-/// keep their weekday.
-pub fn shifted_concerts(now: Timestamp) -> anyhow::Result<Vec<Concert>> {
-    let read = |shift_weeks: i32| -> anyhow::Result<Vec<Concert>> {
-        let calendar = Calendar { shift_weeks, ..Calendar::default() };
-        let concerts = nyphil::concerts(CONCERTS, &calendar).map_err(|error| anyhow!(error))?;
-        Ok(concerts.into_iter().collect::<Result<_, _>>()?)
-    };
-    let first = read(0)?
-        .iter()
-        .map(|concert| concert.begins)
-        .min()
-        .context("find a concert in the sample")?;
-    let gap_days = now.duration_since(first).as_hours() / 24 + FIRST_CONCERT_DAYS;
-    read(i32::try_from(gap_days.div_euclid(7) + 1).context("move the sample's dates")?)
+/// A line of the concerts' schedule, with the two columns that an import leaves out.
+struct Concert {
+    /// An import derives the id from the date. The sample's dates move, so a later start would duplicate its concerts.
+    id: EventId,
+    description: String,
+    event: season::Event,
+}
+
+fn read_concerts(hall: &VenueDraft) -> anyhow::Result<Vec<Concert>> {
+    let zone = rowlock_client::zones::find(HALL_ZONE).context("find the hall's time zone")?;
+    let options = season::Options::new(HALL_CURRENCY);
+    let schedule =
+        season::import(CONCERTS, &options, |_| Ok(season::Hall::new(&hall.map, zone.clone())))?;
+
+    let (table, (id_column, description_column)) = Table::find(CONCERTS, |headers| {
+        let column = |name: &str| Mapping::default().required(headers, name, &[name]);
+        Ok((column("id")?, column("description")?))
+    })?;
+
+    let mut concerts = Vec::new();
+    for (event, line) in schedule.events.into_iter().zip(table.lines()) {
+        let line = line?;
+        concerts.push(Concert {
+            id: line.cell(id_column).parse()?,
+            description: line.cell(description_column).into_owned(),
+            event: event.map_err(|refusal| anyhow!("{refusal}"))?,
+        });
+    }
+    Ok(concerts)
 }
 
 /// Home games, which are invented: the next three Saturdays that are ten days away or more.

@@ -1,4 +1,4 @@
-//! Rules for the seats of each venue of a catalogue.
+//! Rules for the seats of each venue of a schedule.
 
 use std::collections::BTreeMap;
 use std::str::FromStr;
@@ -58,7 +58,7 @@ impl FromStr for VenueRule {
 }
 
 impl VenueRule {
-    /// The same venue for every concert.
+    /// The same venue for every event.
     pub fn all(venue: VenueId) -> Self {
         Self { named: BTreeMap::new(), others: Some(Seating::Existing(venue)) }
     }

@@ -19,11 +19,10 @@ pub struct Args {
 
 #[derive(Clone, Debug, clap::Subcommand)]
 enum Verb {
-    /// Import a schedule from a table, or concerts from the New York Philharmonic's performance history.
+    /// Import a schedule from a table.
     ///
     /// A table (CSV, xlsx or ods) has one line for each event, with columns such as date, time and name, or
-    /// home and away, and also hall, and "price A" for category A. Times are in the hall's time zone. The archive's
-    /// programmes are JSON; each of their concerts becomes an event.
+    /// home and away, and also hall, and "price A" for category A. Times are in the hall's time zone.
     ///
     /// Can be repeated: an existing event is published if requested, and not changed otherwise.
     ///

@@ -60,18 +60,17 @@ fn shells_can_complete_commands() {
 }
 
 /// A concert on the evening of 6 March, which is the 7th in UTC.
-const CATALOGUE: &str = r#"{"programs": [{"id": "p", "orchestra": "New York Philharmonic", "season": "2026-27",
-  "concerts": [{"eventType": "Subscription", "Location": "Manhattan, NY", "Venue": "Geffen Hall",
-    "Date": "2027-03-06T05:00:00Z", "Time": "7:30PM"}]}]}"#;
+const SCHEDULE: &str = "date,time,name\n2027-03-06,19:30,Gala\n";
 
 #[test]
-fn import_selects_concerts_by_their_local_date() {
+fn import_selects_events_by_their_local_date() {
     let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("concerts.json");
-    std::fs::write(&file, CATALOGUE).unwrap();
+    let file = dir.path().join("schedule.csv");
+    std::fs::write(&file, SCHEDULE).unwrap();
     let taken = |day: &str| {
         let seats = ["--map-by-venue", "*=300", "--prices", "*=40", "--dry-run"];
-        let days = ["--from", day, "--to", day, "--output", "json"];
+        let days =
+            ["--time-zone", "America/New_York", "--from", day, "--to", day, "--output", "json"];
         let import = ["event", "import", file.to_str().unwrap()];
         let report = rowctl(&[&import[..], &seats, &days].concat()).json();
         report["events_created"].as_u64().unwrap()
@@ -80,9 +79,19 @@ fn import_selects_concerts_by_their_local_date() {
 }
 
 #[test]
+fn event_import_refuses_json_and_asks_for_a_table() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("schedule.json");
+    std::fs::write(&file, r#"[{"date": "2027-03-06", "time": "19:30", "name": "Gala"}]"#).unwrap();
+
+    let import = ["event", "import", file.to_str().unwrap(), "--map-by-venue", "*=300"];
+    rowctl(&import).exits(1).notes("is JSON, but a schedule must be a table");
+}
+
+#[test]
 fn help_says_what_an_event_import_reads_and_where_own_events_go() {
     let help = rowctl(&["event", "import", "--help"]).stdout;
-    for part in ["New York Philharmonic", "/api/v1/events/import"] {
+    for part in ["CSV, xlsx or ods", "/api/v1/events/import"] {
         assert!(help.contains(part), "{part}: {help}");
     }
 }

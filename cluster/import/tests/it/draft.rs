@@ -16,7 +16,7 @@ fn ids_are_made_from_content() {
     assert_ne!(hall.id, venue("Hall", 301).id);
     assert_ne!(hall.id, venue("Haus", 300).id);
     assert_eq!(hall.doc.capacity, 300);
-    let event = |source, number| event_id("nyphil", source, number, hall.id);
+    let event = |source, number| event_id("test", source, number, hall.id);
     assert_eq!(event("p-1", 0), event("p-1", 0));
     assert_ne!(event("p-1", 0), event("p-1", 1));
     assert_ne!(event("p-1", 0), event("p-2", 0));

@@ -1,13 +1,12 @@
 //! Tests of the crate, in the same folders as its source.
 #![cfg(test)]
 
-mod concerts;
 mod currency;
 mod draft;
 mod hall;
 mod load;
-mod nyphil;
 mod sale;
 mod sample;
+mod schedule;
 mod spreadsheet;
 mod venue_rule;

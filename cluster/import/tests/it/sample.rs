@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use jiff::civil::Weekday;
 use rowlock_client::plan::companion::Companion;
 use rowlock_client::plan::pretix;
 use rowlock_cluster_import::hall;
-use rowlock_cluster_import::sample::{DAY_MS, Sample, drafts, shifted_concerts};
+use rowlock_cluster_import::sample::{DAY_MS, Sample, drafts};
+use sha2::{Digest as _, Sha256};
 
 fn sample(now: &str) -> Sample {
     drafts(now.parse().expect("a time")).expect("a right sample")
@@ -35,13 +35,17 @@ fn the_sample_is_ahead_of_the_day_it_is_loaded() {
     }
 }
 
+/// With any other id, a playground that 0.3.0 has filled would get that event a second time.
 #[test]
-fn ids_do_not_depend_on_the_day() {
-    let ids =
-        |now: &str| -> BTreeSet<_> { sample(now).events.iter().map(|event| event.id).collect() };
-    let first = ids("2026-01-01T00:00:00Z");
-    assert_eq!(first.len(), 51);
-    assert_eq!(first, ids("2029-06-01T00:00:00Z"));
+fn ids_are_those_of_released_programs_on_any_day() {
+    let released = "c3df6b07d077d42a8adb7278e6fbe5c069cc536adb522c0f87881ce7032937bf";
+    for now in ["2026-01-01T00:00:00Z", "2029-06-01T00:00:00Z"] {
+        let ids: BTreeSet<_> = sample(now).events.iter().map(|it| it.id.to_string()).collect();
+        assert_eq!(ids.len(), 51);
+
+        let listed = Vec::from_iter(ids).join(" ");
+        assert_eq!(hex::encode(Sha256::digest(listed.as_bytes())), released, "{listed}");
+    }
 }
 
 #[test]
@@ -77,13 +81,33 @@ fn every_shipped_plan_is_the_same_map_after_its_export() {
 fn concerts_keep_their_weekday_and_hour() {
     let zone = rowlock_client::zones::find("America/New_York").expect("a zone");
     let sample = sample("2026-11-24T21:00:00Z");
-    let first = sample.events.iter().map(|event| event.spec.date_ms).min().expect("events");
-    let first = Timestamp::from_millisecond(first.cast_signed()).expect("a time");
-    let concerts = shifted_concerts("2026-11-24T21:00:00Z".parse().expect("a time"));
-    let concerts = concerts.expect("concerts");
-    assert!(concerts.iter().any(|concert| concert.begins >= first));
-    // 12 September 2024, 7:30 in the evening, was a Thursday.
-    let opening = zone.to_datetime(concerts[0].begins);
-    assert_eq!(opening.weekday(), Weekday::Thursday);
-    assert_eq!((opening.hour(), opening.minute()), (19, 30));
+    let begins = |index: usize| {
+        let date_ms = sample.events[index].spec.date_ms;
+        let begins = Timestamp::from_millisecond(date_ms.cast_signed()).expect("a time");
+        zone.to_datetime(begins).to_string()
+    };
+
+    // The schedule has Thursday, 12 September 2024, and Friday, 20 December. Both move by 117 weeks, and across a
+    // change of the clocks.
+    assert_eq!(begins(0), "2026-12-10T19:30:00");
+    assert_eq!(begins(33), "2027-03-19T19:30:00");
+}
+
+#[test]
+fn concert_has_the_name_prices_and_description_of_its_line() {
+    let sample = sample("2026-11-24T21:00:00Z");
+    let concert = &sample.events[4];
+
+    assert_eq!(concert.id.to_string(), "evt-1qh856c205j5qyzcx1q5hzwv6w");
+    assert_eq!(concert.spec.name, "Williams: Jaws");
+    assert_eq!(concert.spec.currency, "USD");
+    assert_eq!(concert.spec.prices, [14_500, 9_500, 6_200, 11_000]);
+    assert_eq!(
+        Vec::from_iter(concert.spec.description.lines()),
+        [
+            "New York Philharmonic, season 2024-25 (Non-Subscription)",
+            "Conductor: Anthony Parnther",
+            "John Williams: Jaws"
+        ]
+    );
 }

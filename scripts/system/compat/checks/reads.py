@@ -11,6 +11,9 @@ from compat import openapi, surface
 from compat.checks.session import Session
 from compat.compare import Finding, differences, gone
 
+# Flags that were removed on purpose. Each has an upgrade step in the changelog.
+REMOVED_FLAGS = {"rowctl event import --shift-years", "rowctl event import --shift-years is 0 by default"}
+
 
 def answers_are_the_same(session: Session) -> Iterator[Finding]:
     yield from session.compare(session.record["answers"], lag_seconds_max=MINUTE)
@@ -95,7 +98,8 @@ def no_route_is_gone(session: Session) -> Iterator[Finding]:
 def no_flag_is_gone(session: Session) -> Iterator[Finding]:
     # In every release, a new cluster begins at the newest version.
     newest = f"rowlock-node --initial-cluster-version is {session.cluster_version} by default"
-    yield from gone(set(session.record["flags"]) - {newest}, surface.flags(session.playground.programs))
+    expected = set(session.record["flags"]) - {newest} - REMOVED_FLAGS
+    yield from gone(expected, surface.flags(session.playground.programs))
 
 
 def no_output_is_gone(session: Session) -> Iterator[Finding]:
