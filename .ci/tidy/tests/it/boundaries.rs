@@ -3,6 +3,8 @@
 use crate::repository::{product_code, sources};
 
 const APP: &str = "api-server/app/src/";
+const CORE: &str = "raft-store/core/src/";
+const REPLAY: &str = "raft-store/core/src/replay.rs";
 const ROUTES: &str = "api-server/routes/src/";
 const SHOP: &str = "api-server/shop/src/";
 
@@ -104,4 +106,23 @@ fn rowctl_commands_only_parse_and_print() {
 fn rowctl_uses_attributes_only_through_their_table() {
     let banned = ["rowlock_client::attributes", "client.attributes(", ".set_attributes("];
     check(&["cluster/"], &banned, &[]);
+}
+
+#[test]
+fn old_cluster_versions_are_named_only_where_stored_data_needs_them() {
+    let folders = [CORE];
+    // Only code that reads or upgrades stored data belongs here.
+    let exempt = [REPLAY];
+
+    let old_versions = ["V1", "V2", "V3", "V4", "of(1)", "of(2)", "of(3)", "of(4)"];
+    let banned = old_versions.map(|version| format!("ClusterVersion::{version}"));
+    check(&folders, &banned.each_ref().map(String::as_str), &exempt);
+}
+
+#[test]
+fn changed_rules_of_the_core_are_predicates_of_the_replay() {
+    // This includes the newest version, whose logs every later release must replay.
+    let banned =
+        ["ClusterVersion::V", "ClusterVersion::NEWEST", "outbox.version >", "outbox.version <"];
+    check(&[CORE], &banned, &[REPLAY]);
 }
