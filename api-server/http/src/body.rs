@@ -28,7 +28,7 @@ use crate::drain::{Unread, drain};
 use crate::numbers::strip_zero_fractions;
 use crate::scan::{DEPTH_MAX, Found, STRING_BYTES_MAX, scan};
 
-pub use self::fields::{resembles, with_ignored_fields};
+pub use self::fields::with_ignored_fields;
 
 /// Size above which a body is parsed on a thread that other tasks have left.
 const SLOW_BYTES: usize = 512 << 10;
@@ -154,7 +154,7 @@ impl Upload {
     }
 
     /// Like `json`, for bytes that were read already.
-    pub fn decode<T: DeserializeOwned>(&self, bytes: &[u8]) -> Result<Json<T>, Problem> {
+    pub(crate) fn decode<T: DeserializeOwned>(&self, bytes: &[u8]) -> Result<Json<T>, Problem> {
         check_content_type(self.content_type.as_ref())?;
         let decode = || {
             let value = parse(bytes, self.cards, Some(self.route))?;

@@ -266,11 +266,6 @@ fn camel_case(segment: &str) -> String {
     name
 }
 
-/// Returns true if `name` is `known`, or most likely a misspelling of it.
-pub fn resembles(name: &str, known: &str) -> bool {
-    closest_name(name, &[known]).is_some()
-}
-
 /// Returns the known name of which `name` is most likely a misspelling.
 fn closest_name<'a>(name: &str, known: &[&'a str]) -> Option<&'a str> {
     let name = normalise_field_name(name);

@@ -106,9 +106,8 @@ async fn p4_repeated_requests_neither_move_the_deadline_nor_undo_later_ones() {
 }
 
 #[tokio::test]
-async fn request_without_a_grace_period_cancels_at_once_whatever_its_body() {
-    let zero = r#"{"graceSeconds": 0}"#;
-    for body in ["", "{}", "null", "not JSON", r#"{"reason": "Grace is ill"}"#, zero] {
+async fn request_without_a_grace_period_cancels_at_once() {
+    for body in ["", "{}", "null", r#"{"graceSeconds": null}"#, r#"{"graceSeconds": 0}"#] {
         let sale = Sale::on(Server::new()).await;
         check!(sale.send("cancel", "", MINUTE).await => 200);
         check!(sale.send("cancel", "", body).await => .status == "CANCELLED", json omits "pendingCancellation");
@@ -144,12 +143,44 @@ async fn mistaken_request_for_a_grace_period_is_refused_and_cancels_nothing() {
         (r#"{"grace_seconds": 60}"#, 400),
         (r#"{"gracePeriod": "PT1M"}"#, 400),
         (r#"{"graseSeconds": 60}"#, 400),
+        (r#"{"delay": 60}"#, 400),
+        (r#"{"graceSeconds": 60, "graceSeconds": 0}"#, 400),
+        (r#"{} {"graceSeconds": 60}"#, 400),
+        (r#""{\"graceSeconds\": 60}""#, 400),
+        ("'{graceSeconds: 60}'", 400),
+        ("@body.json", 400),
+        ("60", 400),
     ] {
         check!(sale.send("cancel", "", body).await => status status);
     }
-    check!(sale.send("cancel?graceSeconds=60", "", "").await => 400 "malformed");
-    http!(sale.server, "organiser" POST ("/events/{}/cancel", sale.event) raw MINUTE => 415 "unsupported-media-type");
+    for action in ["cancel?graceSeconds=60", "cancel?delay=60"] {
+        check!(sale.send(action, "", "").await => 400 "malformed", .detail has "in the JSON body");
+    }
+    check!(sale.send("cancel", "", r#"{"reason": "storm"}"#).await
+        => 400 "malformed", .field == "reason", .detail has "known fields: graceSeconds");
     assert_eq!(sale.seen_by("organiser").await["status"], "ON_SALE");
+}
+
+#[tokio::test]
+async fn grace_period_from_a_shell_or_an_editor_is_granted_or_refused_with_the_cause() {
+    let sale = Sale::on(Server::new()).await;
+    let (server, path) = (&sale.server, format!("/events/{}/cancel", sale.event));
+
+    // `curl -d` declares a form, whatever it sends.
+    for body in [MINUTE, "graceSeconds=60"] {
+        http!(server, "organiser" POST path ["content-type": "application/x-www-form-urlencoded"] raw body
+            => 415 "unsupported-media-type", .detail has "application/json");
+    }
+    http!(server, "organiser" POST path raw MINUTE => 415 "unsupported-media-type");
+
+    // Windows PowerShell writes files in UTF-16.
+    let marked = format!("\u{feff}{MINUTE}\r\n");
+    let utf16: Vec<u8> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    http!(server, "organiser" POST path ["content-type": "application/json"] raw utf16
+        => 400 "malformed", .detail has "not UTF-8");
+    assert_eq!(sale.seen_by("organiser").await["status"], "ON_SALE");
+
+    check!(sale.send("cancel", "", &marked).await => .status == "PAUSED");
 }
 
 #[tokio::test]

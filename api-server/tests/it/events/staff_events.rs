@@ -24,9 +24,11 @@ async fn season(server: &Server) {
     let full = add(json!({"name": "SOLD_OUT", "date": day(4)})).await;
     let all = json!({"eventId": full, "seatIds": server.seats(&full).await});
     http!(server, "alice" POST "/bookings" with all => 201);
-    for (name, verb, at) in [("PAUSED", "pause", 5), ("CANCELLED", "cancel", 6)] {
+    for (name, verb, body, at) in
+        [("PAUSED", "pause", json!({"reason": "storm"}), 5), ("CANCELLED", "cancel", json!({}), 6)]
+    {
         let event = add(json!({"name": name, "date": day(at)})).await;
-        http!(server, "organiser" POST "/events/{event}/{verb}" {"reason": "storm"} => .status == name);
+        http!(server, "organiser" POST "/events/{event}/{verb}" with body => .status == name);
     }
     add(json!({"name": "ENDED", "date": "2021-01-01T00:00:00Z"})).await;
 }

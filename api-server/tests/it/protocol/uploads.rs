@@ -148,9 +148,7 @@ fn chunked(bytes: Vec<u8>) -> Body {
 #[tokio::test]
 async fn every_route_reads_a_body_of_its_declared_limit() {
     let world = World::new().await;
-    // A cancellation ignores its body, and would end the world's event.
-    let routes =
-        routes_with_limits().filter(|(case, limit)| *limit > 0 && !case.path.ends_with("/cancel"));
+    let routes = routes_with_limits().filter(|(_, limit)| *limit > 0);
 
     for (case, limit) in routes {
         let caller = case.audience.sample_caller();
