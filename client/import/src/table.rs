@@ -18,6 +18,7 @@ use super::cell::{clean, cut};
 pub use super::mapping::Mapping;
 pub use super::names::{is_among, plain};
 pub(crate) use super::names::{list, list_headers};
+use super::text::check_intact;
 
 /// Maximum number of lines that are searched for the header line.
 const HEADERS_WITHIN: usize = 30;
@@ -68,6 +69,8 @@ impl<'a> Table<'a> {
         text: &'a str,
         understand: impl Fn(&StringRecord) -> Result<T, PlanErrors>,
     ) -> Result<(Self, T), PlanErrors> {
+        check_intact(text)?;
+
         let mut found: Option<(Self, T)> = None;
         let understand = |headers: &StringRecord| {
             if headers.len() > COLUMNS_MAX {

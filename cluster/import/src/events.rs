@@ -40,7 +40,7 @@ const FILE_BYTES_MAX: u64 = 256 << 20;
 pub struct ImportArgs {
     /// A table of events as CSV, xlsx or ods.
     file: PathBuf,
-    /// The encoding of files that are neither UTF-8 nor UTF-16, such as windows-1252.
+    /// The encoding of files that are not UTF-8 and have no byte order mark, such as windows-1252.
     #[arg(long, value_name = "NAME")]
     encoding: Option<Encoding>,
     /// The sheet of a workbook that has several.

@@ -29,7 +29,7 @@ pub struct ImportArgs {
     /// price, unitprice, total or ordertotal say that the amount is for one ticket, its line or its order.
     #[arg(long, value_name = "RULE", value_parser = |text: &str| Mapping::parse(text, FIELDS))]
     columns: Option<Mapping>,
-    /// The encoding of files that are neither UTF-8 nor UTF-16, such as windows-1252.
+    /// The encoding of files that are not UTF-8 and have no byte order mark, such as windows-1252.
     #[arg(long, value_name = "NAME")]
     encoding: Option<Encoding>,
     /// The sheet of a workbook that has several.

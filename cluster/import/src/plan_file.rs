@@ -16,7 +16,7 @@ pub(crate) struct PlanFile {
     /// Format of the file; without it, the file's extension decides.
     #[arg(long, value_enum)]
     format: Option<Format>,
-    /// The encoding of files that are neither UTF-8 nor UTF-16, such as windows-1252.
+    /// The encoding of files that are not UTF-8 and have no byte order mark, such as windows-1252.
     #[arg(long, value_name = "NAME")]
     encoding: Option<Encoding>,
     /// The sheet of a workbook that has several.

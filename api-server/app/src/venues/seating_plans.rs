@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use api_base::problem::Problem;
 use rowlock_client::plan::companion::Companion;
 use rowlock_client::plan::table::likely_headers;
-use rowlock_client::plan::{self, PlanErrors, csv, text};
+use rowlock_client::plan::{self, PlanErrors, csv};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::seat_map::SeatMap;
 use serde_json::json;
@@ -48,7 +48,7 @@ impl Source {
                 (parse_pretix(&plan, self.companion.as_deref())?, BTreeMap::new())
             }
             (None, Some(list)) if self.companion.is_none() => {
-                parse_seat_list(list, &rules, self.is_verbatim)?
+                parse_seat_list(&list, &rules, self.is_verbatim)?
             }
             (None, None) => {
                 let detail = "seatMap is missing; send either seatMap or seatList";
@@ -96,19 +96,14 @@ fn parse_pretix(plan: &RawValue, companion: Option<&RawValue>) -> Result<plan::P
 
 /// Returns the plan, and the headers of the columns that it was read from.
 fn parse_seat_list(
-    list: String,
+    list: &str,
     rules: &csv::ColumnRules,
     is_verbatim: bool,
 ) -> Result<(plan::Plan, BTreeMap<String, String>), Problem> {
-    let refused = |errors: PlanErrors| invalid_plan("seatList", &errors);
-    let decoded = text::decode(list.as_bytes(), None).map_err(refused)?;
-    drop(list);
-
-    let parsed =
-        if is_verbatim { rules.parse_verbatim(&decoded) } else { rules.parse_text(&decoded) };
+    let parsed = if is_verbatim { rules.parse_verbatim(list) } else { rules.parse_text(list) };
     let (plan, columns) = parsed.map_err(|errors| {
-        let headers = likely_headers(&decoded);
-        refused(errors).with("headers", headers.iter().collect())
+        let headers = likely_headers(list);
+        invalid_plan("seatList", &errors).with("headers", headers.iter().collect())
     })?;
     let named = columns.into_iter().map(|column| (column.meaning.to_owned(), column.header));
     Ok((plan, named.collect()))

@@ -27,6 +27,14 @@ pub(crate) fn is_csv(headers: &HeaderMap) -> bool {
     content_type(headers).next().is_some_and(|kind| kind.eq_ignore_ascii_case("text/csv"))
 }
 
+/// Returns the encoding of a CSV body: the one that the query names, or else its `charset`.
+pub(crate) fn encoding_of(query: &Query, headers: &HeaderMap) -> Result<Option<Encoding>, Problem> {
+    let Some(name) = query.get("encoding") else { return Ok(charset(headers)) };
+    let invalid = |reason: String| Problem::field("encoding", format!("is invalid: {reason}"));
+    name.parse::<Encoding>().map(Some).map_err(invalid)
+}
+
+/// An unknown name counts as none. The body is then refused unless it is valid UTF-8.
 fn charset(headers: &HeaderMap) -> Option<Encoding> {
     let mut parameters = content_type(headers).filter_map(|parameter| parameter.split_once('='));
     let (_, name) = parameters.find(|(key, _)| key.eq_ignore_ascii_case("charset"))?;
@@ -58,7 +66,8 @@ fn charset(headers: &HeaderMap) -> Option<Encoding> {
         ("dateOrder" = Option<String>, Query, description = "With a table: `day-first` or `month-first`, for dates such as 03/04/2027"),
         ("hall" = Option<String>, Query, description = "With a table: its name for the venue. Lines that name another hall are left out instead of refused"),
         ("prices" = Option<String>, Query, description = "With a table: prices where it has none, such as `Stalls=45,*=20`"),
-        ("encoding" = Option<String>, Query, description = "With a table: its encoding, such as windows-1252, unless it is UTF-8 or UTF-16 or the Content-Type has a charset"),
+        ("encoding" = Option<String>, Query, description = "With a table: its encoding, such as windows-1252. The default is the Content-Type's charset, or else UTF-8. \
+            A byte order mark overrides all three"),
         ("dryRun" = Option<bool>, Query, description = "true: only show how the events were understood"),
         ("publish" = Option<bool>, Query, description = "With a table: publish each event after it is created")),
     responses((status = 200, description = "The result of each", body = EventImportResult),
@@ -72,7 +81,7 @@ pub(crate) async fn import(
 ) -> Result<Response, Problem> {
     let job = Job { call: &call, is_dry_run: query.flag("dryRun")? };
     let result = if is_csv(&headers) {
-        table::import(job, &query, charset(&headers), body.bytes()).await?
+        table::import(job, &query, encoding_of(&query, &headers)?, body.bytes()).await?
     } else {
         let body = body.json::<EventImport>().await?;
         imports::import(job, body.value, body.fingerprint).await?

@@ -14,7 +14,6 @@ use rowlock_client::Answered;
 use rowlock_client::imports::Import;
 use rowlock_client::plan::orders::{self, BYTES_MAX, FIELDS};
 use rowlock_client::plan::table::Mapping;
-use rowlock_client::plan::text::Encoding;
 use rowlock_client::types::Event;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -22,7 +21,7 @@ use tokio::time::Instant;
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
-use crate::events::imports::is_csv;
+use crate::events::imports::{encoding_of, is_csv};
 
 endpoints! {
     import: EventManager, Scope(BookingsImport), MiB(BYTES_MAX >> 20), Keyed, cards: Cards::Whole, on_repeat: AfterHandler;
@@ -158,8 +157,8 @@ impl OrderImportResult {
             city, country, attendee, time and ignore. In place of price, unitprice, total or ordertotal say that the \
             amount is for one ticket, its line or its order. fixedprice=AMOUNT prices every ticket of a file \
             without prices. paidstatus=WORD, unpaidstatus=WORD and cancelledstatus=WORD say what a status means"),
-        ("encoding" = Option<String>, Query, description = "Of a `text/csv` body that is neither UTF-8 nor UTF-16, such \
-            as windows-1252"),
+        ("encoding" = Option<String>, Query, description = "Of a `text/csv` body, such as windows-1252. The default is \
+            the Content-Type's charset, or else UTF-8. A byte order mark overrides all three"),
         ("limit" = Option<usize>, Query, minimum = 1, maximum = 100000, description = "Import at most this many orders, \
             to show progress: send the file again until `remaining` is 0. Without it, status 200 means that all are \
             imported")),
@@ -186,14 +185,10 @@ pub(crate) async fn import(
     let mapping = query.get("columns").map(|text| Mapping::parse(text, FIELDS)).transpose();
     let mapping =
         mapping.map_err(|reason| Problem::field("columns", format!("is invalid: {reason}")))?;
-    let encoding = query.get("encoding").map(str::parse::<Encoding>).transpose();
-    let mut encoding =
-        encoding.map_err(|reason| Problem::field("encoding", format!("is invalid: {reason}")))?;
-    let bytes: Vec<u8> = if is_csv(&headers) {
-        body.bytes().await?.into()
+    let (encoding, bytes): (_, Vec<u8>) = if is_csv(&headers) {
+        (encoding_of(&query, &headers)?, body.bytes().await?.into())
     } else {
-        encoding = None;
-        body.json::<OrderImport>().await?.value.order_list.into()
+        (None, body.json::<OrderImport>().await?.value.order_list.into())
     };
     let limit = query.get("limit").map(|_| limit);
     let job =

@@ -150,6 +150,22 @@ async fn rights_are_checked_before_the_file_is_read() {
 }
 
 #[tokio::test]
+async fn encoding_is_that_of_the_query_or_else_the_charset() {
+    let it = Takeover::on(Server::new()).await;
+    let path = format!("/events/{}/bookings/import", it.event);
+    let file: &[u8] = b"Order,Area,Price,Barcode,Name\r\n17,Pit,12.50,X1,Ann B\xe4r\r\n";
+
+    check!(it.send_as("organiser", "", file).await
+        => 400 "malformed", .detail has "\"Ann Bär\" in windows-1252");
+    http!(it.server, "organiser" POST path ["content-type": "text/csv; charset=windows-1252"] raw file
+        => 200, .imported == 1);
+    check!(it.get("/events/{event}/bookings?q=17").await => has "Ann Bär");
+
+    http!(it.server, "organiser" POST "{path}?encoding=windows-1252" ["content-type": "text/csv; charset=utf-8"] raw file
+        => 200, .alreadyImported == 1);
+}
+
+#[tokio::test]
 async fn columns_are_mapped_by_hand() {
     let it = Takeover::on(Server::new()).await;
     let file = "Foo;Bar;Baz;Qux\n17;Pit;12,50;X1\n";

@@ -43,7 +43,7 @@ pub(super) fn encoded_tables() -> Vec<Vec<u8>> {
     let marked = format!("\u{feff}{table}");
     vec![
         table.as_bytes().to_vec(),
-        table.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
         marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
         marked.into_bytes(),
         b"sep=;\rBlock;Reihe\rS\xfcd;A\r".to_vec(),

@@ -38,22 +38,21 @@ struct Shared {
     category: String,
     sale_start_ms: u64,
     publish: bool,
-    encoding: Option<Encoding>,
     options: Options,
 }
 
-/// Imports the table in `body`. `charset` is the encoding that the client declared.
+/// Imports the table in `body`.
 pub async fn import(
     job: Job<'_>,
     query: &Query,
-    charset: Option<Encoding>,
+    encoding: Option<Encoding>,
     body: impl Future<Output = Result<Bytes, Problem>>,
 ) -> Result<EventImportResult, Problem> {
     let shared = Arc::new(check_query(job, query).await?);
     let bytes = body.await?;
     let (hash, for_parser) = (hash_query(query), Arc::clone(&shared));
     let parsing = job.call.app.parse_import(move || {
-        let table = parse(&bytes, charset, &for_parser)?;
+        let table = parse(&bytes, encoding, &for_parser)?;
         let map = encode_map(&for_parser.layout.map)?;
         Ok((table, map, <[u8; 32]>::from(hash.chain_update(&bytes).finalize())))
     });
@@ -97,7 +96,6 @@ async fn check_query(job: Job<'_>, query: &Query) -> Result<Shared, Problem> {
         category: category.to_owned(),
         sale_start_ms: sale_start.transpose()?.unwrap_or_else(time::now_ms),
         publish: query.flag("publish")?,
-        encoding: parameter(query, "encoding", str::parse)?,
         options,
     })
 }
@@ -123,11 +121,9 @@ fn hash_query(query: &Query) -> Sha256 {
     hash
 }
 
-fn parse(bytes: &[u8], charset: Option<Encoding>, shared: &Shared) -> Result<Import, Problem> {
-    // Some clients declare a default charset whatever they send, so valid UTF-8 comes first.
-    let text = text::decode(bytes, shared.encoding)
-        .or_else(|_| text::decode(bytes, shared.encoding.or(charset)))
-        .map_err(|errors| Problem::malformed(errors.to_string()))?;
+fn parse(bytes: &[u8], encoding: Option<Encoding>, shared: &Shared) -> Result<Import, Problem> {
+    let text =
+        text::decode(bytes, encoding).map_err(|errors| Problem::malformed(errors.to_string()))?;
     let zone = rowlock_client::zones::of_venue(&shared.venue.venue.time_zone)
         .map_err(|error| Problem::field("venueId", format!("has an {error}")))?;
     let hall = Hall::new(&shared.layout.map, zone);
