@@ -71,7 +71,7 @@ impl Failure {
         let advice = match (status.as_u16(), &*code) {
             _ if is_transient => "",
             (_, "NoSuchBucket") => ": check the bucket's name, or create it",
-            (200..=299, _) => return None,
+            (200..=299, _) if !is_error_document(body) => return None,
             (404, _) if may_be_missing => return None,
             (301, _) | (404, "") | (_, "AuthorizationHeaderMalformed") => {
                 ": check AWS_REGION and AWS_ENDPOINT_URL"
@@ -89,6 +89,12 @@ impl Failure {
         let text = format!("the store answered {} {name}{message}{advice}", status.as_u16());
         Some(Self { text, is_transient, code })
     }
+}
+
+/// An error can come with the status 200. `object_store` would read it as a listing without files.
+fn is_error_document(body: &str) -> bool {
+    let root = body.split_once("?>").map_or(body, |(_declaration, root)| root);
+    root.trim_start().starts_with("<Error")
 }
 
 /// Returns the text of an element of an error document. Proxies send other bodies, so nothing else is parsed.

@@ -159,6 +159,20 @@ async fn completion_with_an_error_in_its_body_is_repeated() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn refusal_with_the_status_200_is_no_empty_listing_and_no_upload() {
+    let bucket = bucket(Retry::LONG, |request| match request.uri().query() {
+        Some(query) if query.contains("list-type") || query == "uploadId=1" => {
+            answer(200, "<?xml version=\"1.0\"?>\n<Error><Code>AccessDenied</Code></Error>")
+        }
+        _ => success(request),
+    });
+
+    assert!(is_refusal(&bucket.folders().await.unwrap_err()));
+    assert!(is_refusal(&bucket.files().try_next().await.unwrap_err()));
+    assert!(is_refusal(&upload_in_parts(&bucket).await.unwrap_err()));
+}
+
+#[tokio::test(start_paused = true)]
 async fn completion_whose_answer_was_lost_succeeds_only_if_its_object_exists() {
     for (is_lost, tag, is_complete) in [
         (true, Some("\"ab-3\""), true),
