@@ -30,8 +30,10 @@ fn refusal(world: &mut World, kind: CommandKind) -> ErrorCode {
 
 /// A state in which an event, a name and a released hold have attributes.
 fn described() -> (World, BookingId) {
-    let mut world = World::on_sale(EVENT, 6, |_| ());
-    world.done(CommandKind::RaiseVersion { version: 2 });
+    describe(World::on_sale(EVENT, 6, |_| ()))
+}
+
+fn describe(mut world: World) -> (World, BookingId) {
     let booking = world.held(1, EVENT, &[0]);
     world.done(command(EVENT, set("run", "7").set("poster", "p")));
     world.done(command(booking, set("language", "de")));
@@ -93,7 +95,7 @@ fn patch_over_a_bound_or_for_an_unknown_holder_changes_nothing() {
     }
     assert_eq!(world.state.digest(), before);
     assert!(world.state.attributes(BookingId(booking.0 ^ 1).into()).is_empty());
-    let mut old = World::on_sale(EVENT, 6, |_| ());
+    let mut old = World::at_version(1).with_sale(EVENT, 6, |_| ());
     assert_eq!(refusal(&mut old, command(EVENT, fill(1, "a"))), ErrorCode::UpgradeNotFinalized);
 }
 
@@ -126,7 +128,8 @@ fn attributes_of_an_unpaid_booking_are_collected_with_it() {
 #[test]
 fn attributes_match_their_golden_bytes() {
     let commands = || numbered_commands([command(host(), set("a", "b").only_if("a", None))]);
-    let (changes, world) = (|| numbered_changes([]), || described().0);
+    let changes = || numbered_changes([]);
+    let world = || describe(World::at_version(1).with_sale(EVENT, 6, |_| ()).upgraded(2)).0;
     let kinds = &[0, 1, 4, 6, 35, 57, 58, 59];
     let golden = Golden { file: "v2-attributes.txt", commands, changes, world, kinds };
     check_written(&golden);

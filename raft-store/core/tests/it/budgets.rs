@@ -6,7 +6,7 @@ use rowlock_proto::ids::{OrganisationId, UserId};
 use rowlock_types::budgets::{Charge, DAY_MS};
 use rowlock_types::{CommandKind, OrganisationCommand, SYSTEM};
 
-use super::fixture::World;
+use super::fixture::{NEWEST, World};
 use super::goldens::{Golden, check_read, check_written, numbered_changes, numbered_commands};
 
 const SELLER: OrganisationId = OrganisationId(0x0a << 100);
@@ -19,16 +19,15 @@ fn spend(organisation: OrganisationId, charges: &[(u64, u64, u32)]) -> CommandKi
 }
 
 /// A state in which counter 1 is at 4, and counter 2 at 1.
-fn world() -> World {
-    let mut world = World::new();
-    world.done(CommandKind::RaiseVersion { version: 2 });
+fn spent(version: u32) -> World {
+    let mut world = World::at_version(version);
     world.done(spend(SELLER, &[(1, 10, 4), (2, 10, 1)]));
     world
 }
 
 #[test]
 fn p4_charges_count_once_and_all_or_none() {
-    let mut world = world();
+    let mut world = spent(NEWEST);
     world.done(spend(SELLER, &[(1, 10, 4), (2, 10, 1)]));
     world.state = world.reloaded();
     let over = world.answer(SYSTEM, 1, spend(SELLER, &[(2, 11, 4), (1, 11, 2)])).unwrap_err();
@@ -44,7 +43,7 @@ fn p4_charges_count_once_and_all_or_none() {
 
 #[test]
 fn counters_of_past_days_do_not_count_and_are_deleted() {
-    let mut world = world();
+    let mut world = spent(NEWEST);
     world.now_ms += DAY_MS;
     world.done(spend(SELLER, &[(1, 11, 5)]));
     let keys = world.reloaded().record_keys().into_iter();
@@ -56,6 +55,7 @@ fn counters_of_past_days_do_not_count_and_are_deleted() {
 fn budgets_match_their_golden_bytes() {
     let commands = || numbered_commands([spend(SELLER, &[(1, 10, 4), (2, 10, 1)])]);
     let (changes, kinds) = (|| numbered_changes([]), &[0, 35, 56]);
+    let world = || spent(2);
     let golden = Golden { file: "v2-budgets.txt", commands, changes, world, kinds };
     check_written(&golden);
     check_read(&golden);

@@ -7,7 +7,7 @@ use rowlock_proto::ids::UserId;
 use rowlock_types::accounts::{COLLECT_ACCOUNTS_MAX, Purpose};
 use rowlock_types::{AccountCommand, CommandKind, Reply, SYSTEM, User};
 
-use super::fixture::World;
+use super::fixture::{NEWEST, World};
 use super::goldens::{Golden, check_read, check_written, numbered_changes, numbered_commands};
 
 const ANNA: UserId = UserId(1);
@@ -34,8 +34,7 @@ fn issue_link() -> CommandKind {
 }
 
 fn registered(version: u32) -> World {
-    let mut world = World::new();
-    world.done(CommandKind::RaiseVersion { version });
+    let mut world = World::at_version(version);
     let doc = User {
         email: "anna@example.org".to_owned(),
         password_hash: "oak".to_owned(),
@@ -60,7 +59,7 @@ fn collect_at(world: &mut World, now_ms: u64) -> u32 {
 
 #[test]
 fn p4_collected_session_cannot_be_started_again_and_a_live_one_stays() {
-    let mut world = registered(2);
+    let mut world = registered(NEWEST);
     world.done(start(1, TTL_MS));
     world.done(start(2, TTL_MS + 1));
     assert_eq!(collect_at(&mut world, TTL_MS - 1), 0);
@@ -79,7 +78,7 @@ fn p4_collected_session_cannot_be_started_again_and_a_live_one_stays() {
 
 #[test]
 fn p4_expired_link_recognises_repeats_for_a_day_and_then_leaves_no_row() {
-    let mut world = registered(2);
+    let mut world = registered(NEWEST);
     world.done(issue_link());
     assert_eq!(collect_at(&mut world, TTL_MS + LINK_KEPT_MS - 1), 0);
     world.done(issue_link());

@@ -3,10 +3,13 @@
 use rowlock_core::{Config, State, codec};
 use rowlock_proto::ids::{BookingId, EventId, RequestKey, SeatMapHash, UserId, VenueId};
 use rowlock_proto::seat_map::{Area, Category, Row, Seat, SeatMap, Section, Shape, flag};
+use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{Answer, Applied, BookingView, Command, CommandKind, EventSpec, Reply, SYSTEM};
 use sha2::{Digest as _, Sha256};
 
 pub(crate) const BOUND_MS: u64 = 250;
+/// The cluster version of a new cluster.
+pub(crate) const NEWEST: u32 = ClusterVersion::NEWEST.number();
 
 /// One row of `seats` seats; the odd ones are of the second category.
 pub(crate) fn map_bytes(seats: u32) -> Vec<u8> {
@@ -133,20 +136,43 @@ pub(crate) struct World {
 }
 
 impl World {
+    /// Creates a world with the rules of a new cluster.
     pub(crate) fn new() -> Self {
+        Self::at_version(NEWEST)
+    }
+
+    /// Creates a world with the rules of an earlier cluster version, for golden files and tests of upgrades.
+    pub(crate) fn at_version(version: u32) -> Self {
         let state = State::new(Config { clock_bound_ms: BOUND_MS });
-        Self { state, now_ms: 0, index: 0, log: Vec::new() }
+        let world = Self { state, now_ms: 0, index: 0, log: Vec::new() };
+
+        // A state begins at version 1. A needless entry would shift the log indexes in the golden files.
+        if version == 1 { world } else { world.upgraded(version) }
+    }
+
+    pub(crate) fn upgraded(mut self, version: u32) -> Self {
+        self.done(CommandKind::RaiseVersion { version });
+        self
     }
 
     /// Creates a world with a published event of `seats` seats.
     pub(crate) fn on_sale(event: EventId, seats: u32, change: impl FnOnce(&mut EventSpec)) -> Self {
-        let mut world = Self::new();
-        let map = world.upload(seats);
+        Self::new().with_sale(event, seats, change)
+    }
+
+    /// Adds a published event of `seats` seats.
+    pub(crate) fn with_sale(
+        mut self,
+        event: EventId,
+        seats: u32,
+        change: impl FnOnce(&mut EventSpec),
+    ) -> Self {
+        let map = self.upload(seats);
         let mut spec = spec(map);
         change(&mut spec);
-        world.done(CommandKind::CreateEvent { event, spec: Box::new(spec) });
-        world.done(CommandKind::PublishEvent { event });
-        world
+        self.done(CommandKind::CreateEvent { event, spec: Box::new(spec) });
+        self.done(CommandKind::PublishEvent { event });
+        self
     }
 
     pub(crate) fn upload(&mut self, seats: u32) -> SeatMapHash {

@@ -7,24 +7,21 @@ use rowlock_types::imports::{IMPORTED, ImportedOrder, ImportedTicket};
 use rowlock_types::terms::{Capacity, Channel, Fee, FeeKind, TicketType, TypePrice};
 use rowlock_types::{Buyer, CommandKind, LifeCommand, RefundOrder, Reply, SYSTEM, TermsCommand};
 
-use crate::fixture::{World, arena_bytes, spec};
+use crate::fixture::{NEWEST, World, arena_bytes, spec};
 
 pub(crate) const EVENT: EventId = EventId(0x1390);
 const IMPORTS: Result<bool, ErrorCode> = Ok(false);
 const REPEATS: Result<bool, ErrorCode> = Ok(true);
 
-/// Returns a world at version 1 with a draft event in the arena.
-fn old_arena() -> World {
-    let mut world = World::new();
+/// Adds a draft event in the arena.
+pub(crate) fn with_arena(mut world: World) -> World {
     let spec = Box::new(spec(world.upload_bytes(arena_bytes())));
     world.done(CommandKind::CreateEvent { event: EVENT, spec });
     world
 }
 
-pub(crate) fn arena() -> World {
-    let mut world = old_arena();
-    world.done(CommandKind::RaiseVersion { version: 2 });
-    world
+fn arena() -> World {
+    with_arena(World::new())
 }
 
 pub(crate) fn seat(index: u32, barcode: u8) -> ImportedTicket {
@@ -243,12 +240,12 @@ fn cancellation_leaves_the_money_owed_by_the_organiser_and_ends_imports() {
 
 #[test]
 fn import_needs_a_seller_a_valid_batch_and_version_2() {
-    let mut world = old_arena();
+    let mut world = with_arena(World::at_version(1));
     world.done(CommandKind::PublishEvent { event: EVENT });
     world.held(7, EVENT, &[0]);
     let orders = [order("A", [seat(1, 1)])];
     assert_eq!(import(&mut world, &orders), [Err(ErrorCode::UpgradeNotFinalized)]);
-    world.done(CommandKind::RaiseVersion { version: 2 });
+    world.done(CommandKind::RaiseVersion { version: NEWEST });
     let kind = CommandKind::ImportOrders { event: EVENT, orders: orders.to_vec() };
     assert_eq!(world.answer(UserId(7), 1, kind).unwrap_err().code, ErrorCode::NotAllowed);
     for batch in [
@@ -271,7 +268,6 @@ fn import_needs_a_seller_a_valid_batch_and_version_2() {
 #[test]
 fn barcodes_of_many_orders_are_stored_with_their_bookings() {
     let mut world = World::on_sale(EVENT, 200, |_| ());
-    world.done(CommandKind::RaiseVersion { version: 2 });
     let mut stored = std::collections::BTreeMap::new();
     for half in [0..100_u8, 100..200] {
         let orders: Vec<_> = half.map(|it| order(&it.to_string(), [seat(it.into(), it)])).collect();

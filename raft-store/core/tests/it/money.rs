@@ -17,7 +17,7 @@ use rowlock_types::{
     TermsCommand,
 };
 
-use crate::fixture::{World, booking};
+use crate::fixture::{NEWEST, World, booking};
 
 const EVENT: EventId = EventId(7);
 const ANNA: UserId = UserId(1);
@@ -59,21 +59,19 @@ fn refusal(answer: Answer) -> (ErrorCode, u64) {
 }
 
 impl Office {
-    fn at_version_1(prices: [u64; 2]) -> Self {
-        let world = World::on_sale(EVENT, 40, |spec| {
+    fn at_version(version: u32, prices: [u64; 2]) -> Self {
+        let world = World::at_version(version).with_sale(EVENT, 40, |spec| {
             (spec.currency, spec.prices) = (*b"CHF", prices.into());
         });
         Self { world, id: BookingId(0) }
     }
 
     fn new(prices: [u64; 2]) -> Self {
-        let mut office = Self::at_version_1(prices);
-        office.upgrade();
-        office
+        Self::at_version(NEWEST, prices)
     }
 
     fn upgrade(&mut self) {
-        self.world.done(CommandKind::RaiseVersion { version: 2 });
+        self.world.done(CommandKind::RaiseVersion { version: NEWEST });
     }
 
     fn set(&mut self, terms: TermsCommand) {
@@ -223,7 +221,7 @@ fn waived_fees_spare_only_free_places() {
 
 #[test]
 fn desk_hold_with_waived_fees_keeps_its_taxes_and_pays_no_fee_in_an_exchange() {
-    let mut office = Office::at_version_1([5_000, 2_000]);
+    let mut office = Office::at_version(1, [5_000, 2_000]);
     office.set(TermsCommand::SetFees { event: EVENT, fees: vec![fee(FeeKind::PerPlace(150))] });
     office.set(TermsCommand::SetTaxes { event: EVENT, taxes: vec![tax("VAT", 25_000, true)] });
     let online = office.hold(&[1]).booking;
@@ -256,7 +254,7 @@ fn desk_hold_with_waived_fees_keeps_its_taxes_and_pays_no_fee_in_an_exchange() {
 
 #[test]
 fn exchange_within_a_category_keeps_the_price_of_a_sale_before_the_upgrade() {
-    let mut office = Office::at_version_1([5_000, 2_000]);
+    let mut office = Office::at_version(1, [5_000, 2_000]);
     office.hold(&[0]);
     office.pay_online();
     office.set(TermsCommand::Reprice { event: EVENT, prices: vec![6_500, 2_000] });
@@ -272,7 +270,7 @@ fn exchange_within_a_category_keeps_the_price_of_a_sale_before_the_upgrade() {
 
 #[test]
 fn cash_is_rounded_from_version_2_on_and_refunds_stay_in_coins() {
-    let mut office = Office::at_version_1([1_794, 0]);
+    let mut office = Office::at_version(1, [1_794, 0]);
     office.allow_returns(FeeKind::Share(1_000));
     office.hold(&[0, 2]);
     assert_eq!(refusal(office.sell(Tender::Cash, 3_590)), (ErrorCode::AmountMismatch, 3_588));
@@ -309,7 +307,7 @@ fn rounded_difference_of_an_exchange_is_refunded_as_paid() {
 
 #[test]
 fn refund_of_an_amount_has_its_tax_and_lowers_later_refunds() {
-    let mut office = Office::at_version_1([5_000, 0]);
+    let mut office = Office::at_version(1, [5_000, 0]);
     office.set(TermsCommand::SetTaxes { event: EVENT, taxes: vec![tax("VAT", 19_000, true)] });
     office.hold(&[0, 2]);
     office.pay_online();

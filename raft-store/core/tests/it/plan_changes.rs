@@ -11,14 +11,17 @@ use rowlock_types::{
     Answer, Cart, CommandKind, LifeCommand, MapChange, MoneyCommand, Reply, SYSTEM, Tender,
 };
 
-use crate::fixture::{World, arena_bytes, map_bytes};
+use crate::fixture::{NEWEST, World, arena_bytes, map_bytes};
 
 const EVENT: EventId = EventId(0x91a4);
 
 /// Four seats, of which the first is sold.
 fn world() -> World {
-    let mut world = World::on_sale(EVENT, 4, |_| ());
-    world.done(CommandKind::RaiseVersion { version: 3 });
+    world_at(NEWEST)
+}
+
+fn world_at(version: u32) -> World {
+    let mut world = World::at_version(version).with_sale(EVENT, 4, |_| ());
     let booking = world.held(1, EVENT, &[0]);
     let (reference, reason) = ("till".to_owned(), String::new());
     let sale = Box::new(DirectSale { tender: Tender::Cash, amount: 8_000, reference, reason });
@@ -147,11 +150,10 @@ fn p4_late_copy_or_stale_edit_does_not_undo_a_later_change() {
 
 #[test]
 fn map_stays_before_version_3_and_once_a_cancellation_has_begun() {
-    let mut world = World::on_sale(EVENT, 4, |_| ());
+    let mut world = World::at_version(2).with_sale(EVENT, 4, |_| ());
     let schedule = LifeCommand::ScheduleCancellation { event: EVENT, grace_ms: 600_000 };
-    world.done(CommandKind::RaiseVersion { version: 2 });
     assert_eq!(refused(&mut world, map_bytes(5), &[]).0, ErrorCode::UpgradeNotFinalized);
-    world.done(CommandKind::RaiseVersion { version: 3 });
+    world.done(CommandKind::RaiseVersion { version: NEWEST });
     world.done(CommandKind::Life(schedule));
     assert_eq!(refused(&mut world, map_bytes(5), &[]).0, ErrorCode::CancellationPending);
     world.done(CommandKind::CancelEvent { event: EVENT });
@@ -172,9 +174,8 @@ fn removed(world: &World) -> Vec<u32> {
 
 #[test]
 fn reason_decides_which_seats_are_removed_only_before_version_4() {
-    for (version, expected) in [(3, [2]), (4, [1])] {
-        let mut world = world();
-        world.done(CommandKind::RaiseVersion { version });
+    for (version, expected) in [(3, [2]), (4, [1]), (NEWEST, [1])] {
+        let mut world = world_at(version);
         replace(&mut world, map_bytes(4), &[1]).unwrap();
 
         block(&mut world, &[2], REMOVED_REASON);
@@ -187,9 +188,9 @@ fn reason_decides_which_seats_are_removed_only_before_version_4() {
 
 #[test]
 fn seat_that_was_removed_before_version_4_stays_removed_until_it_is_unblocked() {
-    let mut world = world();
+    let mut world = world_at(3);
     replace(&mut world, map_bytes(4), &[1]).unwrap();
-    world.done(CommandKind::RaiseVersion { version: 4 });
+    world.done(CommandKind::RaiseVersion { version: NEWEST });
     world.state = world.reloaded();
 
     block(&mut world, &[1, 2, 3], REMOVED_REASON);

@@ -8,7 +8,7 @@ use rowlock_proto::ids::{BookingId, EventId, OrganisationId, UserId};
 use rowlock_types::money::{DirectSale, Paper};
 use rowlock_types::{CommandKind, MoneyCommand, OrganisationCommand, SYSTEM, Tender};
 
-use super::fixture::World;
+use super::fixture::{NEWEST, World};
 
 const GALA: EventId = EventId(0x600d);
 const SELLER: OrganisationId = OrganisationId(0);
@@ -80,12 +80,12 @@ fn receipt_stored_twice_keeps_its_first_content() {
 
 #[test]
 fn messages_leave_room_for_receipts_after_the_upgrade() {
-    let mut world = World::on_sale(GALA, 6, |_| ());
+    let mut world = World::at_version(1).with_sale(GALA, 6, |_| ());
     let (booking, message) = (sell(&mut world, GALA, 1), 1 << 31);
     (0..512).for_each(|number| world.done(store_receipt(booking, message + number, "sent")));
     let full = world.answer(SYSTEM, 1, store_receipt(booking, 0, "receipt"));
     assert_eq!(full.unwrap_err().code, ErrorCode::Invalid);
-    world.done(CommandKind::RaiseVersion { version: 2 });
+    world.done(CommandKind::RaiseVersion { version: NEWEST });
     world.done(store_receipt(booking, 0, "receipt"));
     world.done(store_receipt(booking, message + 512, "sent"));
     let stored = world.reloaded().receipts(booking).unwrap();

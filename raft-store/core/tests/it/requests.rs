@@ -9,7 +9,7 @@ use rowlock_types::budgets::DAY_MS;
 use rowlock_types::requests::{RequestId, StepOrigin};
 use rowlock_types::{Command, CommandKind, ConsumerCommand, EventPatch, SYSTEM};
 
-use super::fixture::{World, booking};
+use super::fixture::{NEWEST, World, booking};
 use super::goldens::{Golden, check_read, check_written, numbered_changes, numbered_commands};
 
 const EVENT: EventId = EventId(7);
@@ -38,16 +38,17 @@ fn name(world: &World) -> String {
 
 /// Attempt 1 has named the event "first" under key 1, and somebody else has then named it "undone".
 fn undone() -> World {
-    let mut world = World::on_sale(EVENT, 4, |_| {});
-    world.done(CommandKind::RaiseVersion { version: 3 });
+    rename_and_undo(World::on_sale(EVENT, 4, |_| {}))
+}
+
+fn rename_and_undo(mut world: World) -> World {
     world.answer(SYSTEM, 1, step(1, false, rename("first"))).unwrap();
     assert_eq!(name(&world), "first");
     world.done(rename("undone"));
     world
 }
 
-fn finished() -> World {
-    let mut world = undone();
+fn finished(mut world: World) -> World {
     world.done(finish(request(), 1));
     world
 }
@@ -66,7 +67,7 @@ fn p4_step_with_a_known_key_or_content_is_skipped_and_the_next_is_applied() {
 
 #[test]
 fn p4_finished_request_takes_no_step_and_keeps_its_first_outcome() {
-    let mut world = finished();
+    let mut world = finished(undone());
     world.done(finish(request(), 2));
     world.state = world.reloaded();
     for (is_replay, to) in [(false, "first"), (false, "other"), (true, "other")] {
@@ -115,7 +116,7 @@ fn name_that_a_failed_attempt_released_is_claimed_again() {
 
 #[test]
 fn request_older_than_a_day_is_forgotten_and_deleted_by_the_next() {
-    let mut world = finished();
+    let mut world = finished(undone());
     world.now_ms += DAY_MS + 1;
     let next = RequestId([9; 16]);
     world.done(finish(next, 1));
@@ -126,7 +127,7 @@ fn request_older_than_a_day_is_forgotten_and_deleted_by_the_next() {
 
 #[test]
 fn full_journal_forgets_the_oldest_request_of_the_fullest_slot() {
-    let mut world = finished();
+    let mut world = finished(undone());
     let crowd = |number: usize| RequestId::new(Slot::of(b"crowd"), RequestKey(number as u128));
     for number in 0..JOURNAL_REQUESTS_MAX {
         let kind = finish(crowd(number), 1);
@@ -139,7 +140,7 @@ fn full_journal_forgets_the_oldest_request_of_the_fullest_slot() {
 
 #[test]
 fn step_before_version_3_or_within_a_step_is_refused() {
-    let mut world = World::on_sale(EVENT, 4, |_| {});
+    let mut world = World::at_version(2).with_sale(EVENT, 4, |_| {});
     let early = world.answer(SYSTEM, 1, step(1, false, rename("first"))).unwrap_err();
     assert_eq!(early.code, ErrorCode::UpgradeNotFinalized);
     let kind = step(1, false, step(1, false, rename("first")));
@@ -152,7 +153,9 @@ fn step_before_version_3_or_within_a_step_is_refused() {
 fn journal_matches_its_golden_bytes() {
     let commands = || numbered_commands([step(2, true, rename("first")), finish(request(), 1)]);
     let (changes, kinds) = (|| numbered_changes([]), &[0, 1, 4, 28, 35, 71, 72]);
-    let golden = Golden { file: "v3-requests.txt", commands, changes, world: finished, kinds };
+    let world =
+        || finished(rename_and_undo(World::at_version(1).with_sale(EVENT, 4, |_| {}).upgraded(3)));
+    let golden = Golden { file: "v3-requests.txt", commands, changes, world, kinds };
     check_written(&golden);
     check_read(&golden);
 }
@@ -161,9 +164,10 @@ fn journal_matches_its_golden_bytes() {
 fn p4_late_copy_neither_registers_nor_removes_a_consumer_from_version_3() {
     let register = ConsumerCommand::Register { name: "mail".to_owned(), after: None };
     let remove = ConsumerCommand::Unregister { name: "mail".to_owned() };
-    for (version, expected) in [(2, [0, 1, 0, 0, 1]), (3, [0, 1, 1, 0, 0])] {
-        let mut world = World::on_sale(EVENT, 4, |_| {});
-        world.done(CommandKind::RaiseVersion { version });
+    for (version, expected) in
+        [(2, [0, 1, 0, 0, 1]), (3, [0, 1, 1, 0, 0]), (NEWEST, [0, 1, 1, 0, 0])]
+    {
+        let mut world = World::at_version(version).with_sale(EVENT, 4, |_| {});
         let sent = [(1, &remove), (2, &register), (1, &remove), (3, &remove), (2, &register)];
         let counts = sent.map(|(key, command)| {
             drop(world.answer(SYSTEM, key, CommandKind::Consumer(command.clone())));
@@ -182,8 +186,7 @@ fn consumer_requests_match_their_golden_bytes() {
         numbered_commands([remove, register].map(CommandKind::Consumer))
     }
     let world = || {
-        let mut world = World::on_sale(EVENT, 4, |_| {});
-        world.done(CommandKind::RaiseVersion { version: 3 });
+        let mut world = World::at_version(1).with_sale(EVENT, 4, |_| {}).upgraded(3);
         for command in commands() {
             world.answer(SYSTEM, command.key.0, command.kind).unwrap();
         }

@@ -6,16 +6,22 @@ use rowlock_types::access::ReplacementCause;
 use rowlock_types::money::DirectSale;
 use rowlock_types::{Answer, CommandKind, MoneyCommand, SYSTEM, Tender};
 
-use crate::fixture::{World, booking};
+use crate::fixture::{NEWEST, World, booking};
 
 const GALA: EventId = EventId(0x600d);
 /// A time in 2027.
 const START_MS: u64 = 1_800_000_000_000;
 
 /// Returns a world in which user 1 has bought a ticket.
-pub(crate) fn sold(version: u32) -> (World, BookingId) {
-    let mut world = World::on_sale(GALA, 6, |spec| spec.date_ms = 2 * START_MS);
-    world.done(CommandKind::RaiseVersion { version });
+fn sold(version: u32) -> (World, BookingId) {
+    sell_first_ticket(with_gala(World::at_version(version)))
+}
+
+pub(crate) fn with_gala(world: World) -> World {
+    world.with_sale(GALA, 6, |spec| spec.date_ms = 2 * START_MS)
+}
+
+pub(crate) fn sell_first_ticket(mut world: World) -> (World, BookingId) {
     world.now_ms = START_MS;
     let id = sell(&mut world, 0);
     (world, id)
@@ -54,7 +60,8 @@ fn scan(world: &mut World, id: BookingId, version: u32) -> Result<(), ErrorCode>
 
 #[test]
 fn p7_code_of_a_lost_transfer_is_refused_after_the_next_from_version_4() {
-    for (version, expected) in [(3, Ok(())), (4, Err(ErrorCode::TicketReplaced))] {
+    let refused = Err(ErrorCode::TicketReplaced);
+    for (version, expected) in [(3, Ok(())), (4, refused), (NEWEST, refused)] {
         let (mut original, id) = sold(version);
         let lost = transfer(&mut original, id, 0, 1, 2);
 
@@ -68,18 +75,18 @@ fn p7_code_of_a_lost_transfer_is_refused_after_the_next_from_version_4() {
 
 #[test]
 fn later_restore_of_any_backup_gives_a_higher_version_than_those_it_lost() {
-    let (mut first, id) = sold(4);
+    let (mut first, id) = sold(NEWEST);
     first.restore();
     let skipped = transfer(&mut first, id, 0, 1, 2);
     let lost = transfer(&mut first, id, skipped, 2, 3);
 
-    let (mut same_backup, _) = sold(4);
+    let (mut same_backup, _) = sold(NEWEST);
     same_backup.now_ms += 60_000;
     same_backup.restore();
     assert!(transfer(&mut same_backup, id, 0, 1, 4) > lost);
 
     // This backup was taken between the two transfers, and the clock has not moved.
-    let (mut later_backup, _) = sold(4);
+    let (mut later_backup, _) = sold(NEWEST);
     later_backup.restore();
     transfer(&mut later_backup, id, 0, 1, 2);
     later_backup.restore();
@@ -88,7 +95,7 @@ fn later_restore_of_any_backup_gives_a_higher_version_than_those_it_lost() {
 
 #[test]
 fn versions_skip_once_for_each_restore_and_not_for_newer_bookings() {
-    let (mut world, old) = sold(4);
+    let (mut world, old) = sold(NEWEST);
     world.restore();
     let new = sell(&mut world, 1);
     let skipped = transfer(&mut world, old, 0, 1, 2);
@@ -102,7 +109,7 @@ fn versions_skip_once_for_each_restore_and_not_for_newer_bookings() {
 
 #[test]
 fn p4_retry_of_a_transfer_that_skipped_versions_changes_nothing() {
-    let (mut world, id) = sold(4);
+    let (mut world, id) = sold(NEWEST);
     world.restore();
     let skipped = transfer(&mut world, id, 0, 1, 2);
     assert_eq!(transfer(&mut world, id, 0, 1, 2), skipped);
@@ -115,7 +122,7 @@ fn p4_retry_of_a_transfer_that_skipped_versions_changes_nothing() {
 
 #[test]
 fn causes_of_the_last_four_codes_are_kept_across_a_skip() {
-    let (mut world, id) = sold(4);
+    let (mut world, id) = sold(NEWEST);
     let mut versions = vec![0, transfer(&mut world, id, 0, 1, 2)];
     world.restore();
     for holder in 2..6 {

@@ -9,7 +9,7 @@ use rowlock_types::money::DirectSale;
 use rowlock_types::risk::{Reason, RiskCommand, RiskLimits};
 use rowlock_types::{CommandKind, MoneyCommand, RefundOrder, SYSTEM, Tender};
 
-use super::fixture::{World, booking};
+use super::fixture::{NEWEST, World, booking};
 
 const GALA: EventId = EventId(0x600d);
 
@@ -97,13 +97,12 @@ fn refund_is_a_rejection_by_its_verdict_from_version_4_and_by_its_reason_before(
     for (version, reason, verdict, expected) in [
         (3, REJECTED_REASON, None, RefundKind::Rejection),
         (3, "stolen card", Some((REFUND_KEY, false)), RefundKind::Places),
-        (4, REJECTED_REASON, None, RefundKind::Places),
-        (4, REJECTED_REASON, Some((REFUND_KEY, true)), RefundKind::Places),
-        (4, REJECTED_REASON, Some((78, false)), RefundKind::Places),
-        (4, "stolen card", Some((REFUND_KEY, false)), RefundKind::Rejection),
+        (NEWEST, REJECTED_REASON, None, RefundKind::Places),
+        (NEWEST, REJECTED_REASON, Some((REFUND_KEY, true)), RefundKind::Places),
+        (NEWEST, REJECTED_REASON, Some((78, false)), RefundKind::Places),
+        (NEWEST, "stolen card", Some((REFUND_KEY, false)), RefundKind::Rejection),
     ] {
-        let mut world = World::on_sale(GALA, 6, |_| ());
-        world.done(CommandKind::RaiseVersion { version });
+        let mut world = World::at_version(version).with_sale(GALA, 6, |_| ());
         let id = world.held(1, GALA, &[0]);
         world.answer(SYSTEM, 0, note(id, true)).unwrap();
         pay(&mut world, id);

@@ -11,6 +11,8 @@ use rowlock_types::{
     UserPatch,
 };
 
+use crate::fixture::NEWEST;
+
 const ANN: UserId = UserId(1);
 
 struct Host {
@@ -66,6 +68,7 @@ impl Host {
     /// Returns a host that has just started, with the users from 1 to `users` on disk.
     fn with_users(users: u128) -> Self {
         let mut host = Self { state: State::new(Config::default()), disk: MemoryRows::default() };
+        assert_eq!(host.apply(CommandKind::RaiseVersion { version: NEWEST }), Ok(Reply::Done));
         for user in (1..=users).map(UserId) {
             assert_eq!(host.apply(register(user, address(user))), Ok(Reply::Done));
         }

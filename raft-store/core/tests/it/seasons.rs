@@ -15,7 +15,6 @@ const EVENT: EventId = EventId(0x5ea5);
 
 fn world() -> World {
     let mut world = World::on_sale(EVENT, 4, |_| ());
-    world.done(CommandKind::RaiseVersion { version: 3 });
     let channel = Channel { name: "Sundays".to_owned(), ..Channel::default() }.into();
     world.done(CommandKind::Terms(TermsCommand::PutChannel { event: EVENT, channel }));
     world
@@ -62,7 +61,6 @@ fn unpaid_season_hold_survives_a_restart_admits_nobody_and_is_collected() {
 #[test]
 fn price_of_each_place_is_stored_and_only_a_seller_changes_it() {
     let mut world = world();
-    world.done(CommandKind::RaiseVersion { version: 4 });
     let CommandKind::HoldForSeason { event, hold } = hold(&world, 0) else { unreachable!() };
     let priced = |price| vec![TypedPrice::new(String::new(), price)];
     let mut options = Box::<SeasonOptions>::default();
@@ -101,10 +99,9 @@ fn link(lead: BookingId) -> CommandKind {
     CommandKind::LinkSeason { booking: lead, parts: vec![PART], cards: Vec::new() }
 }
 
-/// Returns a cluster of version 4, and the linked lead of a renewal of seat 1.
+/// Returns a world, and the linked lead of a renewal of seat 1.
 fn world_with_renewal() -> (World, BookingId) {
     let mut world = world();
-    world.done(CommandKind::RaiseVersion { version: 4 });
     let lead = booking(world.answer(SYSTEM, 1, renewal(&world))).booking;
     world.answer(SYSTEM, 2, link(lead)).unwrap();
     (world, lead)

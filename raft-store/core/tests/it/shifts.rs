@@ -140,7 +140,7 @@ fn changes() -> Vec<Change> {
 
 /// A state with a closed shift and an open one.
 fn world() -> World {
-    let mut world = World::on_sale(GALA, 6, |_| ());
+    let mut world = World::at_version(1).with_sale(GALA, 6, |_| ());
     world.now_ms = 1_000;
     world.done(open_till());
     send(&mut world, CLERK, 7, open(100, Till::default())).expect("there is none");

@@ -162,7 +162,7 @@ fn changes() -> Vec<Change> {
 /// A state with a record of each kind.
 pub(crate) fn world() -> World {
     let gala = EventId(0x600d);
-    let mut world = World::on_sale(gala, 6, |_| ());
+    let mut world = World::at_version(1).with_sale(gala, 6, |_| ());
     let map = map_hash(&crate::fixture::map_bytes(6));
     let doc = Box::new(Venue { map, ..venue() });
     world.done(CommandKind::PutVenue { venue: VenueId(5), doc });
@@ -240,7 +240,7 @@ fn place_changes() -> Vec<Change> {
 /// A state with blocked seats, and a booking to which everything has happened.
 fn place_world() -> World {
     let event = EventId(0xa7e4a);
-    let mut world = World::new();
+    let mut world = World::at_version(1);
     let map = world.upload_bytes(crate::fixture::arena_bytes());
     world.done(CommandKind::CreateEvent { event, spec: Box::new(spec(map)) });
     world.done(CommandKind::PublishEvent { event });

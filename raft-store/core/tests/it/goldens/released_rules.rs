@@ -23,7 +23,7 @@ const RESTORE: &str = "restore";
 /// Returns a hash of all refusals and changes, and of the final state. The state alone would miss a refusal, or a
 /// change that a later command undoes.
 fn digest_of_replay<'a>(entries: impl Iterator<Item = &'a str>) -> String {
-    let mut world = World::new();
+    let mut world = World::at_version(1);
     let mut hash = Sha256::new();
 
     for (index, entry) in (1..).zip(entries) {

@@ -11,6 +11,10 @@
 //! A line after `> ` is a command; indented lines are its answer and the changes that it left, and are rewritten with
 //! `UPDATE=1`. Times are seconds of the replicated clock. After each command every invariant is checked, and after
 //! each script a restart must lead to the same state.
+//!
+//! A script runs under the newest cluster version. One that has a recorded log, or that tests an upgrade, begins with
+//! `from version N` instead, and may go on with `upgrade N`. It runs twice, and must give the same transcript: as it is
+//! written, and with the newest version in place of the last one that it names.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -25,7 +29,7 @@ use rowlock_types::{
     Refusal, Reply, SYSTEM, SeatsReturned,
 };
 
-use super::fixture::{World, arena_bytes, spec};
+use super::fixture::{NEWEST, World, arena_bytes, spec};
 
 mod accounts;
 mod blocked;
@@ -369,7 +373,10 @@ impl Script {
             ["at", at] => self.world.now_ms = seconds(at),
             // The replicated clock only advances when a command is applied.
             ["tick"] => self.apply(SYSTEM, None, CommandKind::Checksum { nonce: 0 }),
-            // A script names the version, so that it keeps pinning that version's rules.
+            ["from", "version", version] => {
+                assert_eq!(self.world.index, World::new().index, "`{line}` must come first");
+                self.world = World::at_version(small(version));
+            }
             ["upgrade", version] => {
                 let version = version.parse().unwrap();
                 self.apply(SYSTEM, None, CommandKind::RaiseVersion { version });
@@ -636,22 +643,39 @@ fn run(text: &str) -> String {
     script.out
 }
 
+/// Returns the script with the newest cluster version in place of the last one that it names, if it names any.
+fn ending_at_newest_version(text: &str) -> Option<String> {
+    let commands = ["> from version ", "> upgrade "];
+    let start = commands.iter().filter_map(|it| Some(text.rfind(it)? + it.len())).max()?;
+    let (_, rest) = text[start..].split_once('\n')?;
+    Some(format!("{}{NEWEST}\n{rest}", &text[..start]))
+}
+
+fn assert_same(path: &Path, label: &str, text: &str, now: &str) {
+    let lines = text.lines().zip(now.lines());
+    let at = lines.take_while(|(old, new)| old == new).count();
+    let line_at = |text: &str| text.lines().nth(at).unwrap_or("(the end)").to_owned();
+    assert!(
+        now == text,
+        "{}:{}, {label}\n  script: {}\n  now:    {}",
+        path.display(),
+        at + 1,
+        line_at(text),
+        line_at(now)
+    );
+}
+
 fn check(path: &Path) {
     let text = std::fs::read_to_string(path).unwrap();
     let now = run(&text);
     if std::env::var_os("UPDATE").is_some() {
-        std::fs::write(path, now).unwrap();
-    } else if now != text {
-        let lines = text.lines().zip(now.lines());
-        let at = lines.take_while(|(old, new)| old == new).count();
-        let line_at = |text: &str| text.lines().nth(at).unwrap_or("(the end)").to_owned();
-        panic!(
-            "{}:{}\n  script: {}\n  now:    {}",
-            path.display(),
-            at + 1,
-            line_at(&text),
-            line_at(&now)
-        );
+        std::fs::write(path, &now).unwrap();
+    } else {
+        assert_same(path, "as it is written", &text, &now);
+    }
+
+    if let Some(newest) = ending_at_newest_version(&now) {
+        assert_same(path, "under the newest version", &newest, &run(&newest));
     }
 }
 

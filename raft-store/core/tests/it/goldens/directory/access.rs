@@ -21,7 +21,7 @@ fn users() -> [CommandKind; 2] {
 
 fn world() -> World {
     let (event, organisation) = (EventId(0x600d), OrganisationId(0xa0 << 100));
-    let mut world = World::on_sale(event, 6, |_| ());
+    let mut world = World::at_version(1).with_sale(event, 6, |_| ());
     world.done(CommandKind::RaiseVersion { version: 3 });
     users().into_iter().for_each(|command| world.done(command));
     let booking = world.held(1, event, &[0]);

@@ -63,7 +63,7 @@ pub(crate) fn changes() -> Vec<Change> {
 
 /// A state with a user who has a session and emailed links, and one who left.
 pub(crate) fn world() -> World {
-    let mut world = World::on_sale(EventId(0x600d), 6, |_| ());
+    let mut world = World::at_version(1).with_sale(EventId(0x600d), 6, |_| ());
     for number in [3, 4] {
         let user = UserId(number);
         let doc = User {

@@ -19,7 +19,7 @@ fn changes() -> Vec<Change> {
 }
 
 fn world() -> World {
-    let mut world = World::new();
+    let mut world = World::at_version(1);
     world.now_ms = 1_000;
     for kind in kinds() {
         world.answer(SYSTEM, 0, kind.clone()).expect("it is of this epoch");

@@ -39,7 +39,7 @@ pub(crate) fn changes() -> Vec<Change> {
 
 /// A state with a consumer that has a worker, one without, and one that was deleted.
 pub(crate) fn world() -> World {
-    let mut world = World::on_sale(EventId(0x600d), 6, |_| ());
+    let mut world = World::at_version(1).with_sale(EventId(0x600d), 6, |_| ());
     world.now_ms = 1_000;
     let mut ask = |command| {
         world.answer(SYSTEM, 0, CommandKind::Consumer(command)).expect("not refused");

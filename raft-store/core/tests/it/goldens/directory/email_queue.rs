@@ -14,7 +14,7 @@ fn queue() -> CommandKind {
 }
 
 fn world() -> World {
-    let mut world = World::new();
+    let mut world = World::at_version(1);
     world.done(CommandKind::RaiseVersion { version: 3 });
     world.done(queue());
     world

@@ -46,7 +46,7 @@ fn changes() -> Vec<Change> {
 }
 
 fn world() -> World {
-    let mut world = World::new();
+    let mut world = World::at_version(1);
     all().into_iter().for_each(|command| world.done(command));
     world
 }

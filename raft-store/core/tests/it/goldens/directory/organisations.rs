@@ -86,7 +86,7 @@ pub(crate) fn changes() -> Vec<Change> {
 
 /// A state with an organisation that has all that it can have, an event, a venue, and a user who can find it.
 pub(crate) fn world() -> World {
-    let mut world = World::on_sale(EventId(0x600d), 6, |_| ());
+    let mut world = World::at_version(1).with_sale(EventId(0x600d), 6, |_| ());
     for command in all(ANVIL) {
         world.answer(SYSTEM, 0, CommandKind::Organisation(command)).expect("not refused");
     }

@@ -17,7 +17,7 @@ pub(crate) fn changes() -> Vec<Change> {
 
 /// A state with a user who wants SMS messages.
 pub(crate) fn world() -> World {
-    let mut world = World::on_sale(EventId(0x600d), 4, |_| ());
+    let mut world = World::at_version(1).with_sale(EventId(0x600d), 4, |_| ());
     let user = UserId(3);
     let doc = User {
         email: "ann@example.org".to_owned(),

@@ -57,7 +57,7 @@ pub(crate) fn changes() -> Vec<Change> {
 /// A state with bookings in every state, a user who has a ticket and one who gave it away, a list from which something
 /// was dropped, and one that is forgotten.
 pub(crate) fn world() -> World {
-    let mut world = World::on_sale(EventId(0x600d), 6, |_| ());
+    let mut world = World::at_version(1).with_sale(EventId(0x600d), 6, |_| ());
     let mut all = listings();
     let given = Listing { tickets: Vec::new(), buyer: false, ..listing(0xdd, 3, STATES[2]) };
     let ended = (0..=ENDED_MAX as u64).map(|number| listing(0xee, number, STATES[4]));

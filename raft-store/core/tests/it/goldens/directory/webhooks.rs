@@ -53,7 +53,7 @@ pub(crate) fn changes() -> Vec<Change> {
 
 /// A state with an organisation whose endpoint is lagging.
 pub(crate) fn world() -> World {
-    let mut world = World::new();
+    let mut world = World::at_version(1);
     world.now_ms = 1_000;
     let (organisation, owner, name) = (ANVIL, UserId(3), "Anvil".to_owned());
     let create = OrganisationCommand::Create { organisation, owner, name };

@@ -18,7 +18,7 @@ pub(crate) fn changes() -> Vec<Change> {
 
 /// A state with an event that has blocked seats and places.
 pub(crate) fn world() -> World {
-    let (mut world, event) = (World::new(), EventId(0xa7e4a));
+    let (mut world, event) = (World::at_version(1), EventId(0xa7e4a));
     let map = world.upload_bytes(arena_bytes());
     world.done(CommandKind::CreateEvent { event, spec: Box::new(spec(map)) });
     let (seats, reason) = (vec![20, 21], "camera".to_owned());

@@ -20,7 +20,7 @@ pub(crate) fn changes() -> Vec<Change> {
 
 /// A state with an event whose cancellation is pending.
 pub(crate) fn world() -> World {
-    let mut world = World::on_sale(EVENT, 8, |_| ());
+    let mut world = World::at_version(1).with_sale(EVENT, 8, |_| ());
     world.done(CommandKind::RaiseVersion { version: 2 });
     world.now_ms += 5_000;
     world.answer(UserId(7), 9, CommandKind::Life(SCHEDULE)).expect("the version is in force");

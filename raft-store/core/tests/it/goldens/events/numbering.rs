@@ -8,7 +8,7 @@ use crate::goldens::{Golden, check_read, check_written, numbered_changes, number
 
 fn world() -> World {
     let event = EventId(0x600d);
-    let mut world = World::on_sale(event, 6, |_| ());
+    let mut world = World::at_version(1).with_sale(event, 6, |_| ());
     world.done(CommandKind::RaiseVersion { version: 3 });
     world.held(1, event, &[0]);
     world.restore();

@@ -20,7 +20,7 @@ pub(crate) fn commands() -> Vec<Command> {
 
 /// A state whose plan has lost a seat and gained one. An old seat and the new one are held.
 pub(crate) fn world() -> World {
-    let mut world = World::on_sale(EVENT, 4, |_| {});
+    let mut world = World::at_version(1).with_sale(EVENT, 4, |_| {});
     world.done(CommandKind::RaiseVersion { version: 3 });
     world.held(1, EVENT, &[0]);
 

@@ -6,7 +6,7 @@ use rowlock_types::{Change, Command, CommandKind, MapChange};
 
 use crate::fixture::World;
 use crate::goldens::{numbered_changes, numbered_commands};
-use crate::restored_codes::{sold, transfer};
+use crate::restored_codes::{sell_first_ticket, transfer, with_gala};
 
 pub(crate) fn commands() -> Vec<Command> {
     numbered_commands([CommandKind::RaiseVersion { version: 4 }])
@@ -18,7 +18,7 @@ pub(crate) fn changes() -> Vec<Change> {
 
 pub(crate) fn world() -> World {
     let event = EventId(0x600d);
-    let (mut world, booking) = sold(4);
+    let (mut world, booking) = sell_first_ticket(with_gala(World::at_version(1)).upgraded(4));
 
     let map = world.state.event(event).unwrap().spec.map;
     let change = Box::new(MapChange { from: map, to: map, removed: vec![4] });

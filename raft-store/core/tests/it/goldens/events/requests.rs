@@ -31,7 +31,7 @@ pub(crate) fn changes() -> Vec<Change> {
 /// A state with an event that got both requests, and a user who signed out.
 pub(crate) fn world() -> World {
     let (event, anna) = (EventId(0x600d), UserId(3));
-    let mut world = World::on_sale(event, 6, |_| ());
+    let mut world = World::at_version(1).with_sale(event, 6, |_| ());
     world.now_ms = 1_000;
     let [update, block] = orders(event);
     world.answer(anna, 1, update).expect("it is on sale");

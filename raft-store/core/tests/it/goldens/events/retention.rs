@@ -23,7 +23,7 @@ pub(crate) fn changes() -> Vec<Change> {
 /// A state with an event that is half collected, and one in the archive.
 pub(crate) fn world() -> World {
     let (event, past) = (EventId(0x600d), EventId(0x700d));
-    let mut world = World::on_sale(event, 8, |_| ());
+    let mut world = World::at_version(1).with_sale(event, 8, |_| ());
     for seat in 0..4 {
         let booking = world.held(1, event, &[seat]);
         let release = CommandKind::ReleaseHold { booking };

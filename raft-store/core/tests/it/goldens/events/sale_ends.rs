@@ -19,7 +19,7 @@ pub(crate) fn changes() -> Vec<Change> {
 
 /// A state with an event whose paused sale was ended by the clock.
 pub(crate) fn world() -> World {
-    let mut world = World::on_sale(EVENT, 8, |_| ());
+    let mut world = World::at_version(1).with_sale(EVENT, 8, |_| ());
     world.done(CommandKind::RaiseVersion { version: 2 });
     let pause = LifeCommand::Pause { event: EVENT, reason: "rain".to_owned() };
     for command in [DESK_END, pause, LifeCommand::SetEnd { event: EVENT, ends_ms: 1 }] {

@@ -49,7 +49,7 @@ pub(crate) fn changes() -> Vec<Change> {
 }
 
 pub(crate) fn world() -> World {
-    let mut world = World::on_sale(EventId(0x600d), 6, |_| ());
+    let mut world = World::at_version(1).with_sale(EventId(0x600d), 6, |_| ());
     for kind in all(map_hash(&map_bytes(6))) {
         world.done(kind);
     }

@@ -30,7 +30,7 @@ pub(crate) fn changes() -> Vec<Change> {
 /// A state with an event whose venue was corrected.
 pub(crate) fn world() -> World {
     let event = EventId(0x600d);
-    let mut world = World::on_sale(event, 4, |_| ());
+    let mut world = World::at_version(1).with_sale(event, 4, |_| ());
     world.done(correction(event));
     let spec = &world.state.event(event).expect("it is on sale").spec;
     assert_eq!((spec.venue_name.as_str(), spec.city.as_str()), ("Symphony Hall", "Boston"));

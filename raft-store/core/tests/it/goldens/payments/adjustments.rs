@@ -47,7 +47,7 @@ pub(crate) fn changes() -> Vec<Change> {
 
 /// A state with a sale of 92.33 that was rounded for cash, and of which an amount was refunded.
 pub(crate) fn world() -> World {
-    let mut world = World::on_sale(EVENT, 8, |spec| spec.currency = *b"CAD");
+    let mut world = World::at_version(1).with_sale(EVENT, 8, |spec| spec.currency = *b"CAD");
     world.done(CommandKind::RaiseVersion { version: 2 });
     for command in terms() {
         world.done(command);

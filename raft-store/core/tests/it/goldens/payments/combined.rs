@@ -14,7 +14,7 @@ const PRICE: u64 = 8_000;
 
 /// A state of cluster version 3 with both dates on sale.
 pub(super) fn two_dates() -> World {
-    let mut world = World::on_sale(DATES[0], 16, |_| {});
+    let mut world = World::at_version(1).with_sale(DATES[0], 16, |_| {});
     world.done(CommandKind::RaiseVersion { version: 3 });
 
     let spec = Box::new(spec(world.upload(16)));

@@ -40,7 +40,7 @@ pub(crate) fn changes() -> Vec<Change> {
 /// A state with a hold that was exchanged, and a sold booking that was exchanged twice: for less, and for more.
 pub(crate) fn world() -> World {
     let event = EventId(0x600d);
-    let mut world = World::on_sale(event, 8, |_| ());
+    let mut world = World::at_version(1).with_sale(event, 8, |_| ());
     world.now_ms = 1_000;
     let exchange = |give: Vec<u32>, seats: Vec<u32>, paid| {
         let take = Cart { seats, ..Cart::default() };

@@ -7,7 +7,7 @@ use rowlock_types::{Buyer, Change, ChangeKind, Command, CommandKind, MoneyChange
 use crate::fixture::World;
 use crate::goldens::samples::Fill;
 use crate::goldens::{numbered_changes, numbered_commands};
-use crate::imports::{EVENT, arena, order, seat, standing};
+use crate::imports::{EVENT, order, seat, standing, with_arena};
 
 fn import() -> CommandKind {
     let buyer = Buyer { name: "Anna Ek".to_owned(), ..Buyer::default() };
@@ -43,7 +43,7 @@ pub(crate) fn changes() -> Vec<Change> {
 
 /// A state with two imported orders.
 pub(crate) fn world() -> World {
-    let mut world = arena();
+    let mut world = with_arena(World::at_version(1)).upgraded(2);
     world.answer(SYSTEM, 9, import()).expect("the version is in force");
     world
 }

@@ -65,7 +65,7 @@ pub(crate) fn changes() -> Vec<Change> {
 /// A state with sales of each kind, refunded in part, two chargebacks, and a payment to be captured.
 pub(crate) fn world() -> World {
     let event = EventId(0x600d);
-    let mut world = World::on_sale(event, 8, |_| ());
+    let mut world = World::at_version(1).with_sale(event, 8, |_| ());
     world.now_ms = 1_000;
     let system = UserId(0);
     for (seat, tender) in (0_u32..).zip(TENDERS.into_iter().skip(1)) {

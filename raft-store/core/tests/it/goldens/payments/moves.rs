@@ -34,7 +34,7 @@ pub(crate) fn commands() -> Vec<Command> {
 
 /// A state with both bookings of a move to a cheaper seat.
 pub(crate) fn world() -> World {
-    let mut world = World::on_sale(EVENT, 8, |_| {});
+    let mut world = World::at_version(1).with_sale(EVENT, 8, |_| {});
     for version in [2, 3] {
         world.done(CommandKind::RaiseVersion { version });
     }

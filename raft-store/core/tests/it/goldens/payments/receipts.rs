@@ -36,7 +36,7 @@ fn changes() -> Vec<Change> {
 /// A state with a booking that has a receipt and a credit note.
 fn world() -> World {
     let event = EventId(0x600d);
-    let mut world = World::on_sale(event, 6, |_| ());
+    let mut world = World::at_version(1).with_sale(event, 6, |_| ());
     world.now_ms = 1_000;
     let booking = world.held(1, event, &[0, 2]);
     let amount = world.state.booking(booking).expect("held just now").total;

@@ -44,7 +44,7 @@ pub(crate) fn changes() -> Vec<Change> {
 /// none.
 pub(crate) fn world() -> World {
     let event = EventId(0x600d);
-    let mut world = World::on_sale(event, 8, |_| ());
+    let mut world = World::at_version(1).with_sale(event, 8, |_| ());
     world.now_ms = 1_000;
     let set = |policy| CommandKind::Terms(TermsCommand::SetRefundPolicy { event, policy });
     for (seat, fee) in [(0, FeeKind::PerPlace(300)), (4, FeeKind::Share(0))] {

@@ -28,7 +28,7 @@ pub(crate) fn changes() -> Vec<Change> {
 /// A state with two bookings, of which one has a buyer.
 pub(crate) fn world() -> World {
     let event = EventId(0x600d);
-    let mut world = World::on_sale(event, 6, |_| ());
+    let mut world = World::at_version(1).with_sale(event, 6, |_| ());
     world.now_ms = 1_000;
     world.held(1, event, &[0]);
     let booking = world.held(2, event, &[1, 2]);
@@ -50,7 +50,7 @@ pub(crate) fn rule_commands() -> Vec<Command> {
 /// A state with rules for buyers, the note of an account's address, and that of a deleted one.
 pub(crate) fn world_with_notes() -> World {
     let event = EventId(0x600d);
-    let mut world = World::on_sale(event, 6, |_| ());
+    let mut world = World::at_version(1).with_sale(event, 6, |_| ());
     world.done(CommandKind::RaiseVersion { version: 2 });
     world.done(CommandKind::SetBuyerRules { event, rules: RULES });
     let (booking, email) = (world.held(1, event, &[0]), "A.nna+x@googlemail.com".to_owned());

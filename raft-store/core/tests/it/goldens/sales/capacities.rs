@@ -44,7 +44,7 @@ fn changes() -> Vec<Change> {
 /// A state in which somebody has come with a pass on both days.
 fn world() -> World {
     let event = EventId(0x600d);
-    let mut world = World::on_sale(event, 6, |_| ());
+    let mut world = World::at_version(1).with_sale(event, 6, |_| ());
     setting(event).into_iter().for_each(|command| world.done(command));
     let cart = Cart { seats: vec![0, 1], types: vec!["pass".to_owned(); 2], ..Cart::default() };
     let hold = CommandKind::HoldCart { event, cart: Box::new(cart) };

@@ -25,7 +25,7 @@ pub(crate) fn changes() -> Vec<Change> {
 /// A state with a hold at the desk between two others.
 pub(crate) fn world() -> World {
     let event = EventId(0x600d);
-    let mut world = World::on_sale(event, 6, |_| ());
+    let mut world = World::at_version(1).with_sale(event, 6, |_| ());
     world.now_ms = 1_000;
     world.held(1, event, &[0]);
     world.answer(UserId(0), 1, hold(event, vec![1, 2], "")).expect("they are free");

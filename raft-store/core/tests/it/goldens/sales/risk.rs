@@ -31,7 +31,7 @@ pub(crate) fn changes() -> Vec<Change> {
 /// A state with two bookings, of which one was noted.
 pub(crate) fn world() -> World {
     let event = EventId(0x600d);
-    let mut world = World::on_sale(event, 6, |_| ());
+    let mut world = World::at_version(1).with_sale(event, 6, |_| ());
     world.now_ms = 1_000;
     world.held(1, event, &[0]);
     let booking = world.held(2, event, &[1, 2]);

@@ -104,7 +104,7 @@ pub(crate) fn changes() -> Vec<Change> {
 /// A state with terms, and bookings that are under them.
 pub(crate) fn world() -> World {
     let event = EventId(0x600d);
-    let mut world = World::on_sale(event, 12, |_| ());
+    let mut world = World::at_version(1).with_sale(event, 12, |_| ());
     world.now_ms = 1_000;
     for command in setting(event) {
         world.answer(UserId(0), 0, CommandKind::Terms(command)).expect("not refused");

@@ -75,7 +75,7 @@ fn changes() -> Vec<Change> {
 /// A state with a sold booking of two adults, of which one was refunded.
 fn world() -> World {
     let event = EventId(0x600d);
-    let mut world = World::on_sale(event, 6, |_| ());
+    let mut world = World::at_version(1).with_sale(event, 6, |_| ());
     world.now_ms = 1_000;
     setting(event).into_iter().for_each(|command| world.done(command));
     world.done(CommandKind::Life(LifeCommand::SetTimes {

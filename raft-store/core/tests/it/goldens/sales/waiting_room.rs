@@ -66,7 +66,7 @@ pub(crate) fn changes() -> Vec<Change> {
 /// A state with entries, one of which left, and passes.
 pub(crate) fn world() -> World {
     let event = EventId(0x600d);
-    let mut world = World::on_sale(event, 6, |_| ());
+    let mut world = World::at_version(1).with_sale(event, 6, |_| ());
     let mut ask = |now_ms: u64, user: u128, command: QueueCommand| {
         world.now_ms = now_ms;
         world.answer(UserId(user), 0, CommandKind::Queue(command)).expect("not refused");

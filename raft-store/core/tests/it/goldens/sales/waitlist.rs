@@ -40,7 +40,7 @@ pub(crate) fn changes() -> Vec<Change> {
 /// A state with an entry of each kind, of an event that is paused and has something to offer.
 pub(crate) fn world() -> World {
     let event = EventId(0x0a17);
-    let mut world = World::on_sale(event, 4, |spec| spec.max_seats_per_user = 2);
+    let mut world = World::at_version(1).with_sale(event, 4, |spec| spec.max_seats_per_user = 2);
     let first = world.held(1, event, &[0, 1]);
     let second = world.held(2, event, &[2, 3]);
     let mut ask = |user: u128, kind: CommandKind| {
