@@ -14,7 +14,8 @@ use rowlock_types::{Batch, Change, CommandKind, ConsumerCommand};
 use sha2::{Digest as _, Sha256};
 
 use super::replica::{
-    EVENT, Replica, STORY, entry, identity, log_id, manual_flush, payload, run, system,
+    EVENT, Replica, STORY, entry, identity, log_id, manual_flush, newest_version, payload, run,
+    system,
 };
 
 /// Computes the head of the story's only event from its changes.
@@ -119,7 +120,7 @@ fn change_is_encoded_once_for_all_watchers_and_the_audit_chain() {
 
 #[test]
 fn large_entry_is_read_in_bounded_slices_from_any_revision() {
-    /// An entry that makes `count` changes: one with each command.
+    /// An entry that makes `count` changes: one with each command of a consumer.
     fn changing(index: u64, count: usize) -> Entry {
         let name = || "archive".to_owned();
         let commands = [
@@ -127,7 +128,8 @@ fn large_entry_is_read_in_bounded_slices_from_any_revision() {
             ConsumerCommand::Unregister { name: name() },
         ]
         .map(|command| system(CommandKind::Consumer(command)));
-        let commands = commands.iter().cycle().take(count).cloned().collect();
+        let changing = commands.iter().cycle().take(count).cloned();
+        let commands = [system(newest_version())].into_iter().chain(changing).collect();
         let payload = Payload::Normal(payload(&Batch { stamp_ms: 0, commands }));
         Entry { log_id: log_id(1, index), payload }
     }

@@ -17,8 +17,8 @@ use rowlock_types::{
 };
 
 use super::replica::{
-    EVENT, Replica, STORY, entry, hold, identity, log_id, manual_flush, opening, payload, run,
-    system, term,
+    EVENT, Replica, STORY, entry, hold, identity, log_id, manual_flush, payload, run, sale, system,
+    term,
 };
 
 /// A replica that keeps as little in memory as it may.
@@ -181,7 +181,7 @@ fn an_event_is_in_memory_again_when_its_sale_begins() {
     let index = STORY + 4;
     let patch = EventPatch { sale_start_ms: Some(31 * MINUTE_MS), ..EventPatch::default() };
     let postpone = system(CommandKind::UpdateEvent { event: EVENT, patch: Box::new(patch) });
-    let mut others: Vec<Command> = opening().split_off(1);
+    let mut others: Vec<Command> = sale().split_off(1);
     for command in &mut others {
         match &mut command.kind {
             CommandKind::CreateEvent { event, .. } | CommandKind::PublishEvent { event } => {

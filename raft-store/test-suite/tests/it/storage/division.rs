@@ -22,7 +22,9 @@ use rowlock_types::{
     User,
 };
 
-use super::replica::{identity, log_id, manual_flush, payload, replica_id, run, system};
+use super::replica::{
+    identity, log_id, manual_flush, newest_version, payload, replica_id, run, system,
+};
 use crate::fixture;
 
 const LOSSY: Restore = Restore { moment_ms: 77, now_ms: 99, is_lossless: false };
@@ -53,7 +55,14 @@ impl Cluster {
 
     /// Returns a cluster with events on sale. Its shards differ in revision, log index and clock.
     async fn selling(engine: Arc<dyn Engine>, shards: u32) -> Self {
+        Self::selling_at(fixture::NEWEST, engine, shards).await
+    }
+
+    async fn selling_at(version: u32, engine: Arc<dyn Engine>, shards: u32) -> Self {
         let mut cluster = Self::open(engine, shards);
+        for slot in cluster.slots() {
+            cluster.apply(slot, CommandKind::RaiseVersion { version }).await;
+        }
         for event in events() {
             let data = fixture::map_bytes(8);
             let (map, slot) = (fixture::map_hash(&data), event.slot());
@@ -233,9 +242,9 @@ fn later_rounds_have_only_the_changed_rows_and_give_the_same_state() {
 #[test]
 fn new_shards_continue_after_the_greatest_index_revision_clock_and_version() {
     run(async {
-        let mut old = Cluster::selling(Arc::new(MemEngine::new()), 3).await;
+        let mut old = Cluster::selling_at(fixture::NEWEST - 1, Arc::new(MemEngine::new()), 3).await;
         // The backup is taken while the upgrade is being finalised.
-        old.apply(Slot::new(1).unwrap(), CommandKind::RaiseVersion { version: 2 }).await;
+        old.apply(Slot::new(1).unwrap(), newest_version()).await;
         let revision = old.greatest(|it| it.progress().revision) + REVISIONS_SKIPPED;
         let index = old.greatest(StateHandle::applied_index);
         let clock_ms = old.greatest(|it| it.progress().clock_ms);
@@ -243,7 +252,7 @@ fn new_shards_continue_after_the_greatest_index_revision_clock_and_version() {
         for state in old.divided(6, LOSSY).await.states() {
             let progress = state.progress();
             assert_eq!((progress.revision, progress.clock_ms), (revision, clock_ms));
-            assert_eq!((state.applied_index(), state.version()), (index, ClusterVersion::V2));
+            assert_eq!((state.applied_index(), state.version()), (index, ClusterVersion::NEWEST));
         }
     });
 }
@@ -287,9 +296,6 @@ fn only_a_lossless_restore_lets_consumers_receipts_and_cancellations_go_on() {
     run(async {
         let mut old = Cluster::selling(Arc::new(MemEngine::new()), 2).await;
         let event = EventId(3);
-        for slot in old.slots() {
-            old.apply(slot, CommandKind::RaiseVersion { version: 2 }).await;
-        }
         let cancel = LifeCommand::ScheduleCancellation { event, grace_ms: 60_000 };
         old.apply(event.slot(), CommandKind::Life(cancel)).await;
         assert_eq!(old.number_receipt(0).await, (0, 1));

@@ -13,7 +13,7 @@ use rowlock_raft_store::types::{Entry, Vote};
 use rowlock_raft_store::{checksum, store};
 use rowlock_types::Batch;
 
-use super::replica::{Replica, SHARD, entry, log_id, payload, run, system};
+use super::replica::{Replica, SHARD, entry, log_id, newest_version, payload, run, system};
 use super::users::{register, rename};
 
 /// Index of the entry that uses a row which it does not declare.
@@ -24,7 +24,9 @@ fn log(terms: &[u64]) -> Vec<Entry> {
     let entries = (1..).zip([1, 1].iter().chain(terms)).map(|(index, &term)| {
         let kind =
             if index == FAULTY { rename(1, "Anna") } else { register(index.into(), index.into()) };
-        let batch = Batch { stamp_ms: index, commands: vec![system(kind)] };
+        let raise = (index == 1).then(newest_version);
+        let commands = raise.into_iter().chain([kind]).map(system).collect();
+        let batch = Batch { stamp_ms: index, commands };
         Entry { log_id: log_id(term, index), payload: Payload::Normal(payload(&batch)) }
     });
     [entry(0)].into_iter().chain(entries).collect()

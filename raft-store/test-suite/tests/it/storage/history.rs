@@ -24,7 +24,8 @@ use rowlock_types::{
 };
 
 use super::replica::{
-    EVENT, Replica, SEATS, identity, log_id, manual_flush, members, opening, payload, run, system,
+    EVENT, Replica, SEATS, identity, log_id, manual_flush, members, newest_version, payload, run,
+    sale, system,
 };
 use crate::fixture;
 
@@ -92,7 +93,7 @@ impl Pair {
         replica.append(vec![first.clone()]).await.unwrap();
         replica.apply(vec![first]).await.unwrap();
         let mut pair = Self { engine, replica, plain: State::default(), index: 0, now_ms: 1 };
-        pair.apply(vec![system(CommandKind::RaiseVersion { version: 2 })]).await;
+        pair.apply(vec![system(newest_version())]).await;
         pair
     }
 
@@ -206,7 +207,7 @@ async fn live_a_day(pair: &mut Pair, day: u32) -> BookingId {
 /// Returns the state's size after so many days, the rows that a restart then reads, and the size after the restart.
 async fn cost_of(days: u32) -> [usize; 3] {
     let mut pair = Pair::new(0).await;
-    pair.apply(opening()).await;
+    pair.apply(sale()).await;
     let first = live_a_day(&mut pair, 1).await;
     for day in 2..=days {
         live_a_day(&mut pair, day).await;
@@ -379,8 +380,7 @@ fn collection_walks_all_pages_and_leaves_a_busy_account_in_the_cache() {
 fn shares_of_an_archived_event_are_listed_without_loading_it() {
     run(async {
         let mut pair = Pair::new(0).await;
-        pair.apply(vec![system(CommandKind::RaiseVersion { version: 3 })]).await;
-        pair.apply(opening()).await;
+        pair.apply(sale()).await;
         let hold = CommandKind::HoldSeats { event: EVENT, seats: vec![1] };
         let held = fixture::booking(Ok(pair.apply(vec![keyed(UserId(1), 1, hold)]).await));
         let (booking, amount) = (held.booking, held.total);

@@ -18,12 +18,13 @@ use rowlock_types::consumers::ConsumerCommand;
 use rowlock_types::{Batch, Change, CommandKind};
 
 use super::install::{generations, install};
-use super::replica::{Replica, STORY, entry, payload, system};
+use super::replica::{Replica, STORY, entry, payload, sale, system};
+use crate::fixture::NEWEST;
 
 /// Position of the slowest consumer. It lies within a row of the feed.
 const POSITION: u64 = 20;
-/// The story's blank entry, which raises the version instead.
-const RAISED_AT: u64 = 2;
+/// The story's opening, which sets the cluster version.
+const OPENED_AT: u64 = 1;
 const REGISTERED_AT: u64 = 30;
 /// Offset of a chunk's kind, behind its checksum and version.
 const KIND: usize = 5;
@@ -41,8 +42,9 @@ async fn leader(version: u32, positions: &[u64]) -> Replica {
     };
     for index in 0..STORY {
         let instead: Vec<CommandKind> = match index {
-            RAISED_AT => {
-                (2..=version).map(|version| CommandKind::RaiseVersion { version }).collect()
+            OPENED_AT => {
+                let sale = sale().into_iter().map(|command| command.kind);
+                [CommandKind::RaiseVersion { version }].into_iter().chain(sale).collect()
             }
             REGISTERED_AT => positions.iter().map(register).collect(),
             _ => Vec::new(),
@@ -79,7 +81,7 @@ fn unread(replica: &Replica) -> Vec<Change> {
 
 #[tokio::test]
 async fn unacknowledged_changes_outlive_replacing_every_replica_and_restarts() {
-    let mut replica = leader(3, &[POSITION + 9, POSITION]).await;
+    let mut replica = leader(NEWEST, &[POSITION + 9, POSITION]).await;
     let expected = unread(&replica);
     assert_eq!(expected.last().unwrap().revision, replica.state.progress().revision);
     for _ in 0..3 {
@@ -97,7 +99,7 @@ async fn unacknowledged_changes_outlive_replacing_every_replica_and_restarts() {
 
 #[tokio::test]
 async fn install_cut_at_any_step_never_leaves_the_state_without_its_changes() {
-    let mut leader = leader(3, &[POSITION]).await;
+    let mut leader = leader(NEWEST, &[POSITION]).await;
     let chunks = snapshot(&mut leader).await;
     for steps in 1.. {
         let engine = MemEngine::new();
@@ -121,7 +123,7 @@ async fn install_cut_at_any_step_never_leaves_the_state_without_its_changes() {
 
 #[tokio::test]
 async fn snapshot_that_is_aborted_or_lacks_its_feed_chunk_leaves_no_feed_rows() {
-    let chunks = snapshot(&mut leader(3, &[POSITION]).await).await;
+    let chunks = snapshot(&mut leader(NEWEST, &[POSITION]).await).await;
     assert_eq!(kinds(&chunks), [0, 1, 3, 2]);
     for places in [&[0, 1, 2][..], &[0, 1, 3], &[0, 1, 2, 2, 3]] {
         let engine = MemEngine::new();
@@ -134,7 +136,7 @@ async fn snapshot_that_is_aborted_or_lacks_its_feed_chunk_leaves_no_feed_rows() 
 #[tokio::test]
 async fn feed_is_not_sent_before_version_3_or_without_a_consumer_or_to_a_backup() {
     assert_eq!(kinds(&snapshot(&mut leader(2, &[POSITION]).await).await), [0, 1, 2]);
-    assert_eq!(kinds(&snapshot(&mut leader(3, &[]).await).await), [0, 1, 2]);
-    let (_, backup) = leader(3, &[POSITION]).await.state.save().unwrap();
+    assert_eq!(kinds(&snapshot(&mut leader(NEWEST, &[]).await).await), [0, 1, 2]);
+    let (_, backup) = leader(NEWEST, &[POSITION]).await.state.save().unwrap();
     assert_eq!(kinds(&read_all(backup)), [0, 1, 2]);
 }

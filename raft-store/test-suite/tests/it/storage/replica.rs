@@ -88,11 +88,12 @@ impl Replica {
             ControlFlow::Continue(())
         };
         self.store.engine().scan(Space::State, &all, &mut note).unwrap();
-        let parts = keys.iter().filter_map(|key| match *key {
+        let on_disk = keys.iter().filter_map(|key| match *key {
             RecordKey::MapPart(map, part) => Some(Wanted::MapPart(map, part)),
+            RecordKey::RequestKey(subject) => Some(Wanted::RequestKey(subject)),
             _ => None,
         });
-        let missing = |state: &State| parts.clone().filter_map(|it| state.missing(it)).collect();
+        let missing = |state: &State| on_disk.clone().filter_map(|it| state.missing(it)).collect();
         let digest = |state: &State| {
             let rows =
                 keys.iter().filter_map(|key| Some([key.to_bytes(), state.encode_record(*key)?]));
@@ -115,8 +116,18 @@ pub(crate) fn system(kind: CommandKind) -> Command {
     Command { principal: SYSTEM, by: None, key: RequestKey(0), kind }
 }
 
-/// The commands that put an event on sale.
+/// The command that gives an empty state the rules of a new cluster.
+pub(crate) const fn newest_version() -> CommandKind {
+    CommandKind::RaiseVersion { version: fixture::NEWEST }
+}
+
+/// The first commands of a story: the newest cluster version, and an event on sale.
 pub(crate) fn opening() -> Vec<Command> {
+    [vec![system(newest_version())], sale()].concat()
+}
+
+/// The commands that put an event on sale.
+pub(crate) fn sale() -> Vec<Command> {
     let data = fixture::map_bytes(SEATS);
     let map = fixture::map_hash(&data);
     let mut spec = fixture::spec(map);

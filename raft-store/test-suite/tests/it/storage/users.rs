@@ -20,7 +20,9 @@ use rowlock_raft_store::store::{Store, Tuning};
 use rowlock_raft_store::types::Entry;
 use rowlock_types::{AccountCommand, Batch, CommandKind, User, UserPatch};
 
-use super::replica::{Replica, SHARD, entry, identity, log_id, manual_flush, payload, run, system};
+use super::replica::{
+    Replica, SHARD, entry, identity, log_id, manual_flush, newest_version, payload, run, system,
+};
 
 const ANNA: u128 = 1;
 const BEN: u128 = 2;
@@ -39,6 +41,7 @@ impl Shard {
         let shard = Self { state: replica.state.clone(), replica: Arc::new(Mutex::new(replica)) };
         if shard.state.applied_index().is_none() {
             shard.commit(entry(0));
+            shard.apply([newest_version()]);
         }
         shard
     }
