@@ -235,14 +235,7 @@ impl Model for Combined {
 
     fn start(&self) -> State {
         let shards = self.shards.iter().map(|it| it.start).collect();
-        let mut state = State { shards, sent: BTreeSet::new(), charges: BTreeMap::new() };
-        for (date, version) in (0..self.shards.len()).flat_map(|date| [(date, 2), (date, 3)]) {
-            assert!(
-                self.apply(&mut state, date, 1, CommandKind::RaiseVersion { version }),
-                "the shards are made ready"
-            );
-        }
-        state
+        State { shards, sent: BTreeSet::new(), charges: BTreeMap::new() }
     }
 
     fn actions(&self, state: &State) -> Vec<Action> {

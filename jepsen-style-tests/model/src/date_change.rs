@@ -197,14 +197,12 @@ impl Model for DateChange {
         let mut state =
             State { shards: self.shards.each_ref().map(|it| it.start), sent, now_ms: START_MS };
         let (booking, intent) = (self.shards[OLD].booking(), || INTENT.to_owned());
-        let upgrades = [(OLD, 2), (OLD, 3), (NEW, 2), (NEW, 3)]
-            .map(|(side, version)| (side, CommandKind::RaiseVersion { version }));
-        for (side, kind) in upgrades.into_iter().chain([
-            (OLD, CommandKind::BeginPayment { booking, amount: PRICE }),
-            (OLD, CommandKind::AttachIntent { booking, attempt: 1, intent: intent() }),
-            (OLD, CommandKind::ConfirmPayment { booking, attempt: 1, intent: intent() }),
-        ]) {
-            assert!(self.apply(&mut state, side, 1, kind), "the shards are made ready");
+        for kind in [
+            CommandKind::BeginPayment { booking, amount: PRICE },
+            CommandKind::AttachIntent { booking, attempt: 1, intent: intent() },
+            CommandKind::ConfirmPayment { booking, attempt: 1, intent: intent() },
+        ] {
+            assert!(self.apply(&mut state, OLD, 1, kind), "the shards are made ready");
         }
         state
     }

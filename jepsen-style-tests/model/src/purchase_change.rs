@@ -13,7 +13,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{BookingId, BookingState, EventId, RequestKey, UserId};
 use rowlock_types::money::combined::{OrderPayment, OrderShare};
 use rowlock_types::money::seasons::{SeasonDate, SeasonHold};
@@ -203,10 +202,8 @@ fn season_date(event: EventId, lead: Option<BookingId>) -> Shard {
     let mut hold = Box::new(SeasonHold::new(BUYER, CHANNEL.to_owned(), vec![PRICE], date));
     hold.buyer = Some(buyer(false));
 
-    // The commands share one key, so the channel comes before the versions that would remember it.
     let channel = Channel { name: CHANNEL.to_owned(), ..Channel::default() }.into();
-    let preparations =
-        vec![CommandKind::Terms(TermsCommand::PutChannel { event, channel }), upgrade()];
+    let preparations = vec![CommandKind::Terms(TermsCommand::PutChannel { event, channel })];
     let hold = CommandKind::HoldForSeason { event, hold };
     Shard::after(preparations, NOW_MS, (event, PRICE), SYSTEM, hold)
 }
@@ -214,11 +211,7 @@ fn season_date(event: EventId, lead: Option<BookingId>) -> Shard {
 fn desk_hold(event: EventId) -> Shard {
     let cart = Box::new(Cart { seats: vec![0], ..Cart::default() });
     let hold = TermsCommand::HoldAtDesk { event, seller: CLERK, cart, code: String::new() };
-    Shard::after(vec![upgrade()], NOW_MS, (event, PRICE), SYSTEM, CommandKind::Terms(hold))
-}
-
-fn upgrade() -> CommandKind {
-    CommandKind::RaiseVersion { version: ClusterVersion::NEWEST.number() }
+    Shard::new(NOW_MS, (event, PRICE), SYSTEM, CommandKind::Terms(hold))
 }
 
 impl PurchaseChange {

@@ -11,6 +11,7 @@ use rowlock_core::codec::encode_batch;
 use rowlock_core::{Config, RecordKey, State};
 use rowlock_jepsen_base::sync::lock;
 use rowlock_jepsen_workload::stage;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{BookingId, EventId, RequestKey, SeatMapHash, UserId};
 use rowlock_types::{Answer, BookingView, Command, CommandKind, EventSpec, Reply, SYSTEM};
 use sha2::{Digest as _, Sha256};
@@ -91,17 +92,23 @@ impl Shard {
         let mut state = State::new(Config::default());
         let data = stage::plain_map(1).encode().expect("a map of one seat");
         let map = SeatMapHash(Sha256::digest(&data).into());
-        let mut apply = |principal, kind| {
-            let command = Command { principal, by: None, key: RequestKey(1), kind };
+        let mut apply = |principal, key, kind| {
+            let command = Command { principal, by: None, key: RequestKey(key), kind };
             state.apply(now_ms, INDEX, &command).answer.expect("the shard is made ready")
         };
-        apply(SYSTEM, CommandKind::PutSeatMapPart { map, part: 0, parts: 1, data });
-        apply(SYSTEM, CommandKind::CreateEvent { event, spec: Box::new(spec(map, price)) });
-        apply(SYSTEM, CommandKind::PublishEvent { event });
-        for kind in preparations {
-            apply(SYSTEM, kind);
+
+        // These commands have no key, so that no command of a model is taken for a repeat of one.
+        let opening = [
+            CommandKind::RaiseVersion { version: ClusterVersion::NEWEST.number() },
+            CommandKind::PutSeatMapPart { map, part: 0, parts: 1, data },
+            CommandKind::CreateEvent { event, spec: Box::new(spec(map, price)) },
+            CommandKind::PublishEvent { event },
+        ];
+        for kind in opening.into_iter().chain(preparations) {
+            apply(SYSTEM, 0, kind);
         }
-        let held = apply(holder, hold);
+
+        let held = apply(holder, 1, hold);
         let Reply::Booking(held) = held else { panic!("a hold is answered by its booking") };
         let mut table = Table::default();
         let start = table.learn(state, held.booking);
