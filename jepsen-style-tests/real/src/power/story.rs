@@ -5,6 +5,7 @@
 use rowlock_core::{Config, State};
 use rowlock_jepsen_workload::stage;
 use rowlock_proto::shard::{ShardId, mix64};
+use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{EventId, ReplicaId, RequestKey, SeatMapHash, UserId};
 use rowlock_raft_store::manual_driver;
 use rowlock_raft_store::types::{Entry, LeaderId, LogId};
@@ -33,13 +34,14 @@ fn system(kind: CommandKind) -> Command {
     Command { principal: SYSTEM, by: None, key: RequestKey(0), kind }
 }
 
-/// Returns the commands that put an event on sale.
+/// Returns the commands that put an event on sale, under the rules of a new cluster.
 fn opening(shard: ShardId) -> Vec<Command> {
     let data = stage::plain_map(stage::SEATS).encode().expect("the suite's own map is sound");
     let map = SeatMapHash(Sha256::digest(&data).into());
     let event = event(shard);
     let spec = stage::core_spec(map, HOLD_TTL_MS);
     vec![
+        system(CommandKind::RaiseVersion { version: ClusterVersion::NEWEST.number() }),
         system(CommandKind::PutSeatMapPart { map, part: 0, parts: 1, data }),
         system(CommandKind::CreateEvent { event, spec: Box::new(spec) }),
         system(CommandKind::PublishEvent { event }),
