@@ -137,7 +137,6 @@ use rowlock_jepsen_checker::{self as checker, Violation, user_cache};
 use rowlock_jepsen_workload::cart::{CallerProfile, Carts, Worker};
 use rowlock_jepsen_workload::driver::WorkloadEnv;
 use rowlock_jepsen_workload::stage::{Bounds, HOLDS_END, SEATS, Stages, make};
-use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, ShardId};
 use rowlock_raft_store::engine::memory::Surviving;
 use rowlock_raft_store::runtime;
@@ -251,7 +250,7 @@ pub async fn calm(seed: u64) -> Result<(Arc<World>, Client), Error> {
     plan.shape.nodes = 3;
     plan.shape.replicas = 3;
     plan.shape.shards = 1;
-    plan.versions = Versions::Fixed(ClusterVersion::NEWEST);
+    plan.versions = Versions::Newest;
 
     let world = boot(&plan, seed).await;
     let client = client(&world, NodeId(1), seed).await?;
@@ -398,7 +397,7 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>) -> Result<Outcome, Err
         tokio::spawn(staleness::run(Arc::clone(world), probe.0.clone(), start, env.end()))
     });
     let upgrade = match plan.versions {
-        Versions::Fixed(_) => None,
+        Versions::Newest => None,
         Versions::Upgraded { finalize_from, .. } => {
             let upgrade = Upgrade::start(world, &clients[0], start + finalize_from).await;
             upgrade.map_err(|error| world.find(format!("upgrade setup failed: {error}"))).ok()

@@ -137,8 +137,8 @@ pub enum Clocks {
 /// The cluster versions of a simulation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Versions {
-    /// All nodes run the newest program, and this version stays in force.
-    Fixed(ClusterVersion),
+    /// All nodes run the newest program, and all shards begin at its cluster version.
+    Newest,
     /// All nodes begin with a program that supports at most version `from`. An operator tries to finalise from
     /// `finalize_from` on.
     Upgraded { from: ClusterVersion, finalize_from: Duration },
@@ -259,7 +259,7 @@ impl Plan {
         {
             plan.with_upgrade(seed)
         } else {
-            Self { versions: Versions::Fixed(ClusterVersion::NEWEST), ..plan }
+            plan
         }
     }
 
@@ -275,7 +275,7 @@ impl Plan {
         self.steps.retain(|step| step.at < self.length);
     }
 
-    /// The plan of a seed with faults of these kinds alone, at cluster version 1.
+    /// The plan of a seed with faults of these kinds alone.
     pub fn about(seed: u64, kinds: &[Kind]) -> Self {
         Self::with(seed, Some(kinds), None)
     }
@@ -342,7 +342,7 @@ impl Plan {
         Self {
             shape,
             clocks,
-            versions: Versions::Fixed(ClusterVersion::V1),
+            versions: Versions::Newest,
             network_faults,
             steps,
             later_steps: Vec::new(),
@@ -401,16 +401,14 @@ impl Plan {
         self.shortened()
     }
 
-    /// Keeps the first faults, and only the callers of the parts. A cluster that would be upgraded keeps its version.
+    /// Keeps the first faults, and only the callers of the parts. An upgrade would not fit into that time.
     fn shortened(mut self) -> Self {
         self.shape.shards = self.shape.shards.min(if self.shape.nodes > 3 { 1 } else { 2 });
-        self.steps.retain(|step| step.at < SHORT_LENGTH && step.kind != Kind::RollingUpgrade);
+        self.remove_upgrade();
+        self.steps.retain(|step| step.at < SHORT_LENGTH);
         // There are no API servers to break.
         for step in self.steps.iter_mut().filter(|step| step.kind.breaks_payments()) {
             step.kind = if step.kind == Kind::KillApi { Kind::Kill } else { Kind::Snapshot };
-        }
-        if let Versions::Upgraded { from, .. } = self.versions {
-            self.versions = Versions::Fixed(from);
         }
         Self { length: SHORT_LENGTH, workers: 0, shoppers: 0, ..self }
     }
@@ -424,7 +422,7 @@ impl Plan {
 
     pub(super) fn remove_upgrade(&mut self) {
         self.steps.retain(|step| step.kind != Kind::RollingUpgrade);
-        self.versions = Versions::Fixed(ClusterVersion::NEWEST);
+        self.versions = Versions::Newest;
     }
 
     pub(super) fn replace_with_kills(&mut self, is_replaced: fn(Kind) -> bool) {
@@ -484,7 +482,7 @@ impl std::fmt::Display for Plan {
         }
         self.variants.iter().try_for_each(|variant| writeln!(f, "Variant: {variant}"))?;
         match self.versions {
-            Versions::Fixed(version) => writeln!(f, "Cluster version: {version}")?,
+            Versions::Newest => writeln!(f, "Cluster version: {}", ClusterVersion::NEWEST)?,
             Versions::Upgraded { from, finalize_from } => {
                 let at = finalize_from.as_secs_f64();
                 writeln!(f, "Cluster version: upgraded from {from}, finalising from {at:.1} s")?;

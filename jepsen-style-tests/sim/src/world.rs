@@ -135,7 +135,6 @@ pub struct World {
     /// Only an ageing cluster has sessions to collect.
     runs_collectors: bool,
     lasting: Mutex<Lasting>,
-    initial_version: ClusterVersion,
     first_program: ClusterVersion,
     sites: Mutex<BTreeMap<NodeId, Site>>,
     network_faults: Mutex<NetworkFaults>,
@@ -160,9 +159,9 @@ impl World {
         let (shape, sabotage) = (plan.shape, plan.sabotage);
         let mut random = StdRng::seed_from_u64(seed ^ 0x776f_726c_6400);
         let start = Instant::now();
-        let (program, initial_version) = match plan.versions {
-            Versions::Fixed(version) => (ClusterVersion::NEWEST, version),
-            Versions::Upgraded { from, .. } => (from, ClusterVersion::NEWEST),
+        let program = match plan.versions {
+            Versions::Newest => ClusterVersion::NEWEST,
+            Versions::Upgraded { from, .. } => from,
         };
         let mut site = || Site {
             time: Arc::new(SkewedTime::new(start, off_us(&mut random))),
@@ -186,7 +185,6 @@ impl World {
             has_distinct_visitors: plan.needs_distinct_visitors(),
             runs_collectors: plan.ages(),
             lasting: Mutex::default(),
-            initial_version,
             first_program: program,
             sites: Mutex::new(sites),
             network_faults: Mutex::new(network_faults),
@@ -583,7 +581,7 @@ impl World {
             shards: self.shape.shards,
             replicas: self.shape.replicas,
             bootstrap: true,
-            initial_version: self.initial_version,
+            initial_version: ClusterVersion::NEWEST,
             clock_bound: CLOCK_BOUND,
             disk: rowlock_node::config::DiskLimits::default(),
             event_cache_mib: 64,

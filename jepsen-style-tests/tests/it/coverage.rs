@@ -5,9 +5,8 @@ use std::collections::BTreeSet;
 use rowlock_jepsen_sim::choice::Choice;
 use rowlock_jepsen_sim::coverage::{Coverage, DONE, NOT_COVERED, listed};
 use rowlock_jepsen_sim::parts::Part;
-use rowlock_jepsen_sim::{Kind, Plan, Versions, simulate};
+use rowlock_jepsen_sim::{Kind, Plan, simulate};
 use rowlock_jepsen_workload::standalone;
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::CommandCode;
 
 /// Seeds after which a command counts as never done. The first two usually do them all.
@@ -26,7 +25,7 @@ fn plan(seed: u64) -> Plan {
     // Followers of the feed send no commands.
     let parts = Part::ALL.iter().copied().filter(|part| *part != Part::Feed);
     let parts = parts.chain(standalone::ALL.iter().map(|it| Part::Standalone(it.name))).collect();
-    Plan { parts, shoppers: 4, versions: Versions::Fixed(ClusterVersion::NEWEST), ..plan }
+    Plan { parts, shoppers: 4, ..plan }
 }
 
 #[test]

@@ -50,7 +50,8 @@ pub const BUGS: &[InjectedBug] = &[
         name: "vote-written-late",
         effect: "A vote reaches the disk after later log entries.",
         sabotage: Sabotage::Disk(SilentFault::Delayed { space: Space::Meta, end: VOTE }),
-        faults: &[Kind::PowerCutAll, Kind::Reorder],
+        // The power must fail between a vote and the next write, and a slow disk makes that time longer.
+        faults: &[Kind::PowerCutAll, Kind::SlowDisk],
         callers: Callers::Drawn,
     },
     InjectedBug {

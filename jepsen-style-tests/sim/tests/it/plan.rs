@@ -31,7 +31,7 @@ fn two_hundred_seeds_have_five_replicas_and_wrong_clocks_on_most_machines() {
 fn thirty_seeds_upgrade_from_every_released_version() {
     let from = |seed| match Plan::of(seed).versions {
         Versions::Upgraded { from, .. } => Some(from.number()),
-        Versions::Fixed(_) => None,
+        Versions::Newest => None,
     };
     let versions: BTreeSet<u32> = (1..=30).filter_map(from).collect();
     assert_eq!(versions, (1..ClusterVersion::NEWEST.number()).collect());
