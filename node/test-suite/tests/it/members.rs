@@ -79,7 +79,7 @@ async fn request_for_another_node_or_cluster_is_refused() {
         clock_bound_ms: 250,
         incarnation: 7,
         cluster_version_max: ClusterVersion::NEWEST.number(),
-        cluster_version_initial: 3,
+        cluster_version_initial: ClusterVersion::NEWEST.number(),
         ..v1::Hello::default()
     };
     for (from, reason) in

@@ -24,7 +24,7 @@ pub(crate) fn hello() -> v1::Hello {
         clock_bound_ms: 250,
         incarnation: 5,
         cluster_version_max: ClusterVersion::NEWEST.number(),
-        cluster_version_initial: 3,
+        cluster_version_initial: ClusterVersion::NEWEST.number(),
         ..v1::Hello::default()
     }
 }

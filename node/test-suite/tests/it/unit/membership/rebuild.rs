@@ -34,7 +34,7 @@ fn map(zones: &str, down: &[u64]) -> Map {
 }
 
 fn rebuilt(zones: &str, down: &[u64]) -> Result<Vec<u64>, Obstacle> {
-    Ok(rebuild(&map(zones, down), ClusterVersion::V2, 3)?.placements.remove(0).nodes)
+    Ok(rebuild(&map(zones, down), ClusterVersion::NEWEST, 3)?.placements.remove(0).nodes)
 }
 
 /// Looks at each map with its term, after its pause in seconds. Returns true if node 3 is overdue in the end.
@@ -78,14 +78,14 @@ fn p10_nothing_is_rebuilt_without_a_fit_node_a_majority_or_a_finalised_upgrade()
     let mut map = map("abcc", &[3]);
     assert_eq!(rebuild(&map, ClusterVersion::V1, 3), Err(Obstacle::Version));
     map.shards[0].index = None;
-    assert_eq!(rebuild(&map, ClusterVersion::V2, 3), Err(Obstacle::NoMajority(0)));
+    assert_eq!(rebuild(&map, ClusterVersion::NEWEST, 3), Err(Obstacle::NoMajority(0)));
 }
 
 #[test]
 fn dead_node_that_returns_gets_its_share_again() {
     let mut before = map("abcc", &[3]);
     before.record.placements.push(Placement { nodes: vec![2, 1, 4] });
-    let mut after = rebuild(&before, ClusterVersion::V2, 3).unwrap();
+    let mut after = rebuild(&before, ClusterVersion::NEWEST, 3).unwrap();
     let on_third = |record: &ClusterRecord| {
         record.placements.iter().filter(|it| it.nodes.contains(&3)).count()
     };
