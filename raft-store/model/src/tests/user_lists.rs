@@ -2,6 +2,7 @@
 
 use rowlock_core::rows::old_listings;
 use rowlock_core::testing::MemoryRows;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{BookingView, Listing as RealListing, UserListCommand, UserListView};
 
 use super::ops::{op, with_time_steps};
@@ -224,6 +225,9 @@ fn user_list_is_the_same_when_listings_are_reordered_or_repeated() {
     let outcome = runner(300, 0x11_57).run(&strategy, |(listings, mixed, batch)| {
         let lists = |listings: &[Listing], batch: usize| {
             let mut state = State::new(Config::default());
+            let kind = CommandKind::RaiseVersion { version: ClusterVersion::NEWEST.number() };
+            state.apply(0, 1, &Command { principal: SYSTEM, by: None, key: RequestKey(0), kind });
+
             for listings in listings.chunks(batch) {
                 let put =
                     UserListRequest::Put { stranger: false, shard: 0, listings: listings.to_vec() };
