@@ -1,5 +1,6 @@
 """Asks git which folders have changed, and how recently. A run without a cache knows nothing else."""
 
+import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -44,11 +45,12 @@ class History:
                 yield Change(self.recent.index(commit) + 1, has_code(names))
 
     def differs_from_upstream(self, pathspecs: Sequence[str]) -> bool:
-        """On a branch without an upstream, only what is not committed counts."""
-        try:
-            base = sources.git(self.root, "merge-base", "HEAD", "@{upstream}").strip()
-        except Failure:
-            base = "HEAD"
+        """A new branch is compared with the remote's main one. Without a remote, only uncommitted edits count."""
+        base = "HEAD"
+        for upstream in ("@{upstream}", "origin/HEAD"):
+            with contextlib.suppress(Failure):
+                base = sources.git(self.root, "merge-base", "HEAD", upstream).strip()
+                break
         return bool(self.differing(base, pathspecs))
 
     def differing(self, commit: str, pathspecs: Sequence[str]) -> list[str]:

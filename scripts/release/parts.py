@@ -25,9 +25,10 @@ FRESH_SEEDS = range(1_000_000, 1_000_000_000_000)
 # A run of real faults has five nodes if its seed is a multiple of this.
 FIVE_NODES_EVERY = 5
 MATRIX_SLICES = 8
-# Other parts run these groups of .ci/checks/table.toml, on optimised programs.
+# Other parts run these groups of .ci/checks/table.toml, on optimised programs. `newest-release` is not
+# among them: it also compares the libraries, the chart and the golden files, which change without the programs.
 GROUPS_OF_OTHER_PARTS = [
-    *["purchases", "newest-release", "all-releases", "rehearsal"],
+    *["purchases", "all-releases", "rehearsal"],
     *["recorded-requests", "recorded-restores", "recorded-purchases"],
 ]
 BENCH_PARTS = [
@@ -244,7 +245,7 @@ PARTS = [
         compat_pieces(),
         [needs.tool("buf")],
         subject=Subject.PROGRAMS,
-        checker=["scripts/system/compat", *HARNESS],
+        checker=["scripts/system/compat", "scripts/libraries/names.py", *HARNESS],
     ),
     Part(
         "upgrade",
@@ -271,7 +272,7 @@ PARTS = [
         [needs.root, needs.MACHINE_TOOLS, needs.same_programs_in_deb],
         [needs.PREVIOUS_RELEASE],
         subject=Subject.PACKAGE,
-        checker=["scripts/system/machines", "scripts/system/compat", PREVIOUS, *HARNESS],
+        checker=[".ci/servers/s3-server", "scripts/system/machines", "scripts/system/compat", PREVIOUS, *HARNESS],
     ),
     Part(
         "power",

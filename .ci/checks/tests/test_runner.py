@@ -216,6 +216,7 @@ class Runner(unittest.TestCase):
         self.assertEqual(self.check("--changed"), (0, []))
         self.assertIn("No group owns a file that you have changed", self.printed)
 
+        self.git("switch", "--create", "feature")
         self.commit("two/source")
         (self.root / "four/source").unlink()
         self.assertEqual(self.check("--changed"), (0, ["two", "four"]))
