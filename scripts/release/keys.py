@@ -12,8 +12,15 @@ from release import package
 from release.package import Package
 from release.results import Key
 
-# These say what each part runs, and what counts as passed.
-JUDGES = ["scripts/release/minimums.py", "scripts/release/parts.py", "scripts/release/verdicts.py"]
+# These say what each part builds and runs, with which tools, and what counts as passed.
+JUDGES = [
+    ".ci/tool",
+    ".ci/tools",
+    "scripts/release/minimums.py",
+    "scripts/release/needs.py",
+    "scripts/release/parts.py",
+    "scripts/release/verdicts.py",
+]
 
 
 class Subject(enum.Enum):
