@@ -50,7 +50,7 @@ pub struct ImportArgs {
     /// "price CATEGORY". #3 is the third column, - is none, and ignore=HEADER skips one. Known headers need not be named.
     #[arg(long, value_parser = season::parse_columns)]
     columns: Option<Mapping>,
-    /// How to read dates such as 03/04/2027: day-first or month-first.
+    /// Sets the order of day and month in dates such as 03/04/2027: day-first or month-first.
     #[arg(long, value_name = "ORDER")]
     date_order: Option<Order>,
     /// Import only the lines that name this hall, and leave out the others, such as away games.
