@@ -116,7 +116,7 @@ impl Request {
     pub(crate) fn of_lost_refund(booking: BookingId, number: usize) -> Self {
         Self::from_router(
             &booking.to_string(),
-            api_domain::legacy::RESTORED_REASON.to_owned(),
+            api_domain::stored_texts::RESTORED_REASON.to_owned(),
             Some(number.to_string()),
         )
     }

@@ -18,4 +18,4 @@ pub mod purchase;
 pub mod status;
 pub mod ticket;
 
-pub use rowlock_types::legacy;
+pub use rowlock_types::stored_texts;

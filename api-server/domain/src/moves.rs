@@ -7,9 +7,9 @@ pub use rowlock_client::moves::{Funds, RefundKind};
 use rowlock_client::moves::{Move, MoveState, RefundDetail};
 use rowlock_client::types::{Booking, BookingId, BookingReference, BookingState, Tender, UserId};
 
-use crate::legacy::{self, RefundCause};
 use crate::movements::{Payment, Refund, direct_sale, refunds};
 use crate::owner::StoredOrder;
+use crate::stored_texts::{self, RefundCause};
 
 /// A sale without money names no origin. It counts as a move's if the return followed within this time.
 const FREE_MOVE_MS_MAX: u64 = 60_000;
@@ -65,8 +65,9 @@ pub fn moved_from(booking: &Booking, ledger: &Ledger) -> Option<Link> {
         });
     }
     let sale = direct_sale(booking)?;
-    let order = legacy::origin_of_move(&sale.reference).or(legacy::origin_of_move(&sale.reason))?;
-    let is_undone = refunds(booking).any(|it| it.reference == legacy::MOVE_UNDONE_REFERENCE);
+    let order = stored_texts::origin_of_move(&sale.reference)
+        .or(stored_texts::origin_of_move(&sale.reason))?;
+    let is_undone = refunds(booking).any(|it| it.reference == stored_texts::MOVE_UNDONE_REFERENCE);
     let carried = Funds::default();
     (!is_undone).then_some(Link { order, id: None, places: Vec::new(), carried, credited: 0 })
 }

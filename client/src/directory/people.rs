@@ -8,7 +8,7 @@ use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{ErrorCode, TicketId, UserId, v1};
 pub use rowlock_types::access::UserKind;
-use rowlock_types::legacy;
+use rowlock_types::stored_texts;
 use sha2::{Digest as _, Sha256};
 
 use crate::model::error::Error;
@@ -41,7 +41,7 @@ impl FromWire<v1::UserEntry> for Person {
     fn from_wire(mut wire: v1::UserEntry) -> Result<Self, Malformed> {
         let kind = wire.kind.take().map(UserKind::from_wire).transpose()?;
         let entry = UserEntry::from_wire(wire)?;
-        Ok(Self { kind: kind.unwrap_or_else(|| legacy::user_kind(&entry.user.email)), entry })
+        Ok(Self { kind: kind.unwrap_or_else(|| stored_texts::user_kind(&entry.user.email)), entry })
     }
 }
 
@@ -109,7 +109,7 @@ impl Client {
     ) -> Result<UserId, Error> {
         let address = key::normal_email(address);
         let name = format!("{ticket} {version} {:032x}", address_hash(&address));
-        let legacy_name = legacy::friend_name(ticket, version, sender, &address);
+        let legacy_name = stored_texts::friend_name(ticket, version, sender, &address);
 
         let shard = self.shard_of(key::email_slot(&name));
         if self.cluster_version(shard).await? < ClusterVersion::V3 {

@@ -32,7 +32,7 @@ use rowlock_proto::{NodeId, v1};
 use rowlock_types::access::UserKind;
 use rowlock_types::risk::RiskCommand;
 use rowlock_types::{
-    CommandKind as Kind, MoneyCommand as Money, OrganisationCommand as Organisation, legacy,
+    CommandKind as Kind, MoneyCommand as Money, OrganisationCommand as Organisation, stored_texts,
 };
 use tokio::sync::{Mutex, RwLock, RwLockReadGuard};
 
@@ -266,7 +266,7 @@ fn unless_missing(error: io::Error) -> io::Result<()> {
 /// Returns true for the commands by which consumers work off their feeds.
 fn is_of_a_consumer(command: &Kind) -> bool {
     // The consumer of users' lists registers a user for each guest, under a name that no address has.
-    matches!(command, Kind::RegisterUser { doc, .. } if legacy::user_kind(&doc.email) == UserKind::Guest)
+    matches!(command, Kind::RegisterUser { doc, .. } if stored_texts::user_kind(&doc.email) == UserKind::Guest)
         || matches!(command, Kind::AddUser { kind, .. } if **kind == UserKind::Guest)
         // Before tickets are emailed, the other dates of a sold order follow its lead, and the sale is scored.
         || matches!(command, Kind::Money(Money::SettlePart { .. } | Money::RefundPart { .. }))

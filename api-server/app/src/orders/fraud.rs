@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use api_base::problem::Problem;
-use api_domain::legacy;
 use api_domain::purchase::DateCommand;
 use api_domain::status::RiskStatus;
+use api_domain::stored_texts;
 use rowlock_client::risk::{RiskLimits, RiskPage};
 use rowlock_client::types::{Booking, BookingState, EventId};
 use rowlock_client::{Answered, Principal};
@@ -155,7 +155,7 @@ pub async fn review(
 
 async fn refund(Call { app, caller, request }: &Call, booking: &Booking) -> Result<(), Problem> {
     if booking.state == BookingState::Confirmed {
-        let reason = legacy::REJECTED_REASON.to_owned();
+        let reason = stored_texts::REJECTED_REASON.to_owned();
         let command = DateCommand::RefundPlaces {
             places: Vec::new(),
             seats: Vec::new(),

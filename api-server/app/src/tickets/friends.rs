@@ -16,8 +16,8 @@
 //!   Their senders stay on record, since a deleted address leaves the ticket valid.
 
 use api_base::problem::Problem;
-use api_domain::legacy::FRIEND_ADDRESS_BYTES_MAX;
 use api_domain::purchase::DateCommand;
+use api_domain::stored_texts::FRIEND_ADDRESS_BYTES_MAX;
 use api_domain::ticket::{Refusal, Ticket};
 use rowlock_client::people::UserKind;
 use rowlock_client::types::{Booking, EventId, Position, UserId};

@@ -18,8 +18,8 @@ use rowlock_client::types::{
 pub use self::breakdown::{Amounts, Breakdown, Category, Entry, breakdown, share_out};
 pub use self::decision::{Decision, decisions, portion};
 pub use self::voiding::{is_voided_by, is_voided_by_chargeback, lifted_at, voids_tickets};
-use crate::legacy::{self, RefundCause};
 use crate::status::{RefundPayer, RefundStatus};
+use crate::stored_texts::{self, RefundCause};
 
 #[derive(Clone, Copy, Debug)]
 pub enum Movement<'a> {
@@ -184,7 +184,7 @@ impl<'a> Refund<'a> {
 
     /// Returns the order that the refund paid for, in a move to another date.
     pub fn credited_order(&self) -> Option<BookingReference> {
-        legacy::credited_order(&self.reference)
+        stored_texts::credited_order(&self.reference)
     }
 
     /// Returns the ids of the provider's refunds that are known to have paid this one.
@@ -194,7 +194,7 @@ impl<'a> Refund<'a> {
             (RefundCause::Restored { provider_ids }, RefundKind::Restored) => provider_ids,
             _ => Vec::new(),
         };
-        legacy::provider_ids(&self.stored.reference).chain(restored)
+        stored_texts::provider_ids(&self.stored.reference).chain(restored)
     }
 
     /// True if one request may have caused both, as when the provider and the desk each pay a part.

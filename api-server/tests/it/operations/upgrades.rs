@@ -1,6 +1,6 @@
 //! An API server on a cluster whose upgrade is not finalised yet.
 
-use api_domain::legacy;
+use api_domain::stored_texts;
 use rowlock_client::key::{request_key, user_id_for_email};
 use rowlock_client::types::{TicketId, User, UserId};
 use rowlock_proto::ShardId;
@@ -49,7 +49,7 @@ async fn friend_stays_the_same_user_if_an_attempt_from_before_finalising_arrives
     let cluster = Cluster::new();
     let friend = cluster.add_friend(TICKET, 0, SENDER, ADDRESS).await.unwrap();
 
-    let name = legacy::friend_name(TICKET, 0, SENDER, ADDRESS);
+    let name = stored_texts::friend_name(TICKET, 0, SENDER, ADDRESS);
     let late = user_id_for_email(&name);
     cluster.register_user(late, User::named(&name), late, request_key()).await.unwrap();
 

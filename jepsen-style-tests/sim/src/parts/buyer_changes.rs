@@ -11,7 +11,7 @@ use rowlock_client::{CLUSTER, Client};
 use rowlock_jepsen_workload::stage::{self, PRICE};
 use rowlock_proto::seat_map::REMOVED_REASON;
 use rowlock_proto::{BookingId, EventId, RequestKey, UserId};
-use rowlock_types::legacy::REJECTED_REASON;
+use rowlock_types::stored_texts::REJECTED_REASON;
 
 use super::script::{Runner, STAFF, Stop, ask, cash, expect};
 

@@ -4,7 +4,7 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::UserId;
 use rowlock_types::access::UserKind;
 use rowlock_types::rows::EmailHash;
-use rowlock_types::{Answer, ChangeKind, Reply, User, UserPatch, legacy};
+use rowlock_types::{Answer, ChangeKind, Reply, User, UserPatch, stored_texts};
 
 use super::Directory;
 use crate::cached::{Weigh, allocation};
@@ -31,7 +31,7 @@ pub struct StoredUser {
 
 impl StoredUser {
     pub(crate) fn kind(&self) -> UserKind {
-        self.kind.as_deref().cloned().unwrap_or_else(|| legacy::user_kind(&self.doc.email))
+        self.kind.as_deref().cloned().unwrap_or_else(|| stored_texts::user_kind(&self.doc.email))
     }
 }
 

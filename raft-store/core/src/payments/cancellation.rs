@@ -5,8 +5,8 @@ use rowlock_proto::BookingState;
 use rowlock_proto::ids::RequestKey;
 use rowlock_types::ChangeKind;
 use rowlock_types::ledger::RefundKind;
-use rowlock_types::legacy::CANCELLED_REASON;
 pub use rowlock_types::money::RefundLine;
+use rowlock_types::stored_texts::CANCELLED_REASON;
 
 use super::refunds::LATE_REASON;
 use super::{Cause, NewRefund};

@@ -12,8 +12,8 @@
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_types::ledger::RefundKind;
-use rowlock_types::legacy::CHARGEBACK_WON_REASON;
 use rowlock_types::money::{Chargeback, ChargebackOrder};
+use rowlock_types::stored_texts::CHARGEBACK_WON_REASON;
 use rowlock_types::{Answer, ChangeKind, MoneyChange, Refusal};
 
 use super::{Cause, NOTHING_TO_PAY, NewRefund};

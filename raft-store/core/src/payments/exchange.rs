@@ -24,9 +24,9 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_proto::shard::hash64;
 use rowlock_types::ledger::RefundKind;
-use rowlock_types::legacy::EXCHANGED_REASON;
 use rowlock_types::money::{DirectSale, ExchangeOrder, Receipt};
 use rowlock_types::moves::MoveState;
+use rowlock_types::stored_texts::EXCHANGED_REASON;
 use rowlock_types::terms::{Discount, TaxLine, signed};
 use rowlock_types::{
     Answer, AreaLine, BookingTerms, ChangeKind, MoneyChange, Refusal, SEATS_PER_HOLD_MAX, SYSTEM,

@@ -27,7 +27,7 @@ use rowlock_types::money::DirectSale;
 use rowlock_types::moves::{Funds, Handover, Move, MovePlan, MoveState};
 use rowlock_types::risk::RiskNote;
 use rowlock_types::terms::signed;
-use rowlock_types::{Answer, ChangeKind, MoneyChange, Refund, Refusal, Tender, legacy};
+use rowlock_types::{Answer, ChangeKind, MoneyChange, Refund, Refusal, Tender, stored_texts};
 
 use super::direct::receipt_for_sale;
 use super::exchange::check_tickets;
@@ -173,7 +173,7 @@ impl Context<'_> {
         }
         self.change_money(plan.new.locator().seq(), |money| {
             let carried = funds.receipts().map(|(tender, amount)| {
-                let reference = legacy::move_origin(None, plan.old.reference());
+                let reference = stored_texts::move_origin(None, plan.old.reference());
                 DirectSale { tender, amount, reference, reason: String::new() }
             });
             let sales = carried.chain(plan.sale.clone());
@@ -317,7 +317,7 @@ impl Context<'_> {
     /// refund's reference.
     fn record_carried(&mut self, number: u32, plan: &MovePlan, back: &mut NewRefund) -> String {
         let (seq, reference) =
-            (plan.old.locator().seq(), legacy::credit_reference(plan.new.reference()));
+            (plan.old.locator().seq(), stored_texts::credit_reference(plan.new.reference()));
         let refund = Refund {
             key: back.key,
             amount: plan.carried,
@@ -363,7 +363,8 @@ impl Context<'_> {
         // After a restore, the booking may have moved other places to the same hold.
         let details = booking.links().into_iter().flat_map(|links| &links.refunds);
         let is_credit = |it: &Refund| {
-            it.amount == price && it.reference == legacy::credit_reference(plan.new.reference())
+            it.amount == price
+                && it.reference == stored_texts::credit_reference(plan.new.reference())
         };
         let credit = details
             .filter(|it| it.kind == RefundKind::Move && it.counterpart == Some(plan.new))

@@ -14,7 +14,7 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_proto::shard::hash64;
 use rowlock_types::ledger::RefundKind;
-use rowlock_types::legacy::REJECTED_REASON;
+use rowlock_types::stored_texts::REJECTED_REASON;
 use rowlock_types::terms::{Price, TaxLine};
 use rowlock_types::{Answer, ChangeKind, Refund, RefundOrder, Refusal, Reply, Tender};
 

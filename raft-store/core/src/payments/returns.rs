@@ -11,8 +11,8 @@ use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_types::ledger::RefundKind;
-use rowlock_types::legacy::RETURNED_REASON;
 use rowlock_types::money::ReturnOrder;
+use rowlock_types::stored_texts::RETURNED_REASON;
 use rowlock_types::terms::RefundPolicy;
 use rowlock_types::{Answer, ChangeKind, EventState, RefundOrder, Refusal};
 

@@ -4,9 +4,9 @@ use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, EventId, UserId};
 use rowlock_types::ledger::RefundKind;
-use rowlock_types::legacy::REJECTED_REASON;
 use rowlock_types::money::DirectSale;
 use rowlock_types::risk::{Reason, RiskCommand, RiskLimits};
+use rowlock_types::stored_texts::REJECTED_REASON;
 use rowlock_types::{CommandKind, MoneyCommand, RefundOrder, SYSTEM, Tender};
 
 use super::fixture::{NEWEST, World, booking};

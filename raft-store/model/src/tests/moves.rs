@@ -7,7 +7,7 @@ use rowlock_types::ledger::LedgerView;
 use rowlock_types::money::{
     ChargebackShift as RealShift, DeskPayment, DirectSale, LostRefund, RefundReport,
 };
-use rowlock_types::{Buyer, MoneyCommand, legacy, moves as real};
+use rowlock_types::{Buyer, MoneyCommand, moves as real, stored_texts};
 
 use super::histories::Histories;
 use super::payments::{model_tender, payment_op, real_tender};
@@ -295,7 +295,9 @@ pub(super) fn add_from_view(booking: &mut Booking, id: BookingId, view: LedgerVi
     ledger.held_by = view.held_by.map(|it| u64::try_from(it.0).unwrap());
     let payments = ledger.desk.iter_mut().map(|it| &mut it.2);
     for text in payments.chain(booking.refunds.iter_mut().map(|it| &mut it.2)) {
-        if let Some(other) = legacy::origin_of_move(text).or_else(|| legacy::credited_order(text)) {
+        if let Some(other) =
+            stored_texts::origin_of_move(text).or_else(|| stored_texts::credited_order(text))
+        {
             *text = carried_reference(booking_no(other.0));
         }
     }

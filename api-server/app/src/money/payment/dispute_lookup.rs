@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use api_domain::legacy::RefundCause;
 use api_domain::movements::{self, Refund};
+use api_domain::stored_texts::RefundCause;
 use api_payments::provider::{Dispute, Error, with_timeout};
 use rowlock_client::types::Booking;
 

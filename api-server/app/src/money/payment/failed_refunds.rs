@@ -18,7 +18,7 @@
 //!   earlier release may have left it to staff without a mark.
 #![expect(clippy::disallowed_methods, reason = "records what a provider has not paid")]
 
-use api_domain::legacy;
+use api_domain::stored_texts;
 use api_payments::provider::{Charge, Entry};
 use api_payments::refund_plan::partial_reference;
 use rowlock_client::key::request_key;
@@ -58,7 +58,7 @@ pub(super) async fn record(
 }
 
 fn is_paid_by(reference: &str, entry: &Entry) -> bool {
-    legacy::provider_ids(reference).any(|id| id == entry.id)
+    stored_texts::provider_ids(reference).any(|id| id == entry.id)
 }
 
 /// Returns the number and reference of the refund that `entry` has paid, or paid a part of.

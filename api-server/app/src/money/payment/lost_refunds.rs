@@ -13,8 +13,8 @@
 //! - The cluster has version 1, which can't record a return fee: the booking then shows the full price as refunded.
 #![expect(clippy::disallowed_methods, reason = "repairs after a restore")]
 
-use api_domain::legacy;
 use api_domain::places::places;
+use api_domain::stored_texts;
 use api_payments::provider::{Charge, Entry};
 use rowlock_client::key::request_key;
 use rowlock_client::risk::Reason;
@@ -210,7 +210,7 @@ async fn record_own(
 async fn record_one(app: &App, booking: &Booking, lost: &Lost<'_>) -> Result<Booking, Error> {
     let Lost { places, amount, paid_by } = lost;
     // The newest ids come first: if not all fit, the others are deducted like any earlier refund.
-    let reason = legacy::restored_reason(paid_by.iter().rev().map(|entry| entry.id.as_str()));
+    let reason = stored_texts::restored_reason(paid_by.iter().rev().map(|entry| entry.id.as_str()));
     let id = booking.id;
     let key = Request::of_lost_refund(id, booking.extras.refunds.len()).key();
     match app.inventory.record_lost_refund(id, places, *amount, &reason, key).await {

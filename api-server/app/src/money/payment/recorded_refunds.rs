@@ -1,6 +1,6 @@
 //! Matches the provider's refunds with those that a booking has recorded.
 
-use api_domain::legacy::RefundCause;
+use api_domain::stored_texts::RefundCause;
 use rowlock_client::Error;
 use rowlock_client::types::Booking;
 

@@ -7,10 +7,10 @@
 use std::collections::BTreeMap;
 
 use api_base::i18n::t;
-use api_domain::legacy::RefundCause;
 use api_domain::movements::{self, Decision, Refund};
 use api_domain::moves::RefundKind;
 use api_domain::places::{PlaceKind, places};
+use api_domain::stored_texts::RefundCause;
 use rowlock_client::ledger::Ledger;
 use rowlock_client::terms::Fee;
 use rowlock_client::types::{Booking, BookingState};

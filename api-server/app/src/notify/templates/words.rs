@@ -3,9 +3,9 @@
 use api_base::i18n::t;
 use api_base::{money, time};
 use api_domain::card::CardUse;
-use api_domain::legacy::MOVE_UNDONE_REFERENCE;
 use api_domain::movements::Refund;
 use api_domain::purchase::has_links;
+use api_domain::stored_texts::MOVE_UNDONE_REFERENCE;
 use api_domain::ticket::{Action, Ticket};
 use rowlock_client::types::Event;
 

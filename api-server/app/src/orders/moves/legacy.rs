@@ -13,7 +13,7 @@
 use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_domain::owner::buyer_email;
-use api_domain::{legacy, movements, moves};
+use api_domain::{movements, moves, stored_texts};
 use rowlock_client::moves::MovePlan;
 use rowlock_client::refunds::BookingRefund;
 use rowlock_client::types::{Booking, BookingState, Buyer, DirectSale, Receipt, Tender};
@@ -89,7 +89,8 @@ impl Move<'_> {
             Err(refused @ Error::Refused(_)) => {
                 let mut undo = BookingRefund::default();
                 t!("The move to this date was not possible").clone_into(&mut undo.reason);
-                undo.paid = tender.map(|tender| (tender, legacy::MOVE_UNDONE_REFERENCE.to_owned()));
+                undo.paid =
+                    tender.map(|tender| (tender, stored_texts::MOVE_UNDONE_REFERENCE.to_owned()));
                 Box::pin(self.refund(&sold, undo)).await?;
                 return Err(Problem::of_booking(refused, &self.old));
             }

@@ -118,7 +118,8 @@ const RETURNED: (EventState, BookingState) = (EventState::Published, BookingStat
 fn printer((event_state, state): (EventState, BookingState)) -> Printer {
     let mut booking = booking(state);
     if event_state == EventState::Cancelled {
-        api_domain::legacy::CANCELLED_REASON.clone_into(&mut booking.extras.refunds[0].reason);
+        api_domain::stored_texts::CANCELLED_REASON
+            .clone_into(&mut booking.extras.refunds[0].reason);
     }
     Printer {
         poster: None,
