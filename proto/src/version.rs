@@ -22,6 +22,10 @@ impl ClusterVersion {
     pub const V5: Self = Self(5);
     /// The newest version that this build supports.
     pub const NEWEST: Self = Self::V5;
+    /// The oldest version under which this build's API server, client and tools work. Nodes open every version.
+    ///
+    /// The previous release supports it, so raising a shard to it never closes the way back.
+    pub const MINIMUM: Self = Self::V4;
 
     /// Returns the version with this number. 0 is version 1, whose programs send no number.
     pub const fn of(number: u32) -> Self {
