@@ -30,19 +30,14 @@ impl Error for Failure {}
 
 impl From<Failure> for HttpError {
     fn from(failure: Failure) -> Self {
-        Self::new(HttpErrorKind::Unknown, failure)
+        // `object_store` repeats every request that fails with the first kind, and none with the second.
+        let kind =
+            if failure.is_transient { HttpErrorKind::Request } else { HttpErrorKind::Unknown };
+        Self::new(kind, failure)
     }
 }
 
 impl Failure {
-    pub(crate) fn silence() -> Self {
-        Self::transient("the server does not answer".to_owned())
-    }
-
-    fn transient(text: String) -> Self {
-        Self { text, is_transient: true, code: String::new() }
-    }
-
     /// Describes a connection that could not be made, or broke.
     pub(crate) fn of_connection(error: &(dyn Error + 'static)) -> Self {
         use rustls::Error::{InvalidCertificate, InvalidMessage};
@@ -55,7 +50,11 @@ impl Failure {
                 is_transient: false,
                 code: String::new(),
             },
-            _ => Self::transient(format!("the connection failed: {root}")),
+            _ => Self {
+                text: format!("the connection failed: {root}"),
+                is_transient: true,
+                code: String::new(),
+            },
         }
     }
 

@@ -7,7 +7,6 @@
 //! - A bucket that fails is asked again for as long as [`Retry`] says. One that refuses a request is not.
 
 mod connector;
-mod download;
 mod failure;
 mod requests;
 mod retry;
@@ -18,7 +17,7 @@ use std::collections::BTreeMap;
 use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use std::{env, fmt};
 
@@ -32,11 +31,10 @@ use object_store::client::HttpConnector;
 use object_store::local::LocalFileSystem;
 use object_store::memory::InMemory;
 use object_store::path::Path as Key;
-use object_store::{ClientOptions, ObjectMeta, ObjectStore, ObjectStoreExt as _, RetryConfig};
+use object_store::{ClientOptions, ObjectMeta, ObjectStore, ObjectStoreExt as _};
 
 pub use self::failure::{described, is_refusal};
-use self::requests::{Requests, Signer};
-use self::retry::Backoff;
+use self::requests::{Bucket, Requests};
 pub use self::retry::Retry;
 
 /// The region of a bucket whose variables name none.
@@ -47,8 +45,6 @@ const PART_BYTES: usize = 16 << 20;
 const PARTS_IN_FLIGHT: usize = 2;
 /// Overrides the period of [`Retry::LONG`].
 const RETRY_VARIABLE: &str = "ROWLOCK_STORE_RETRY_SECONDS";
-/// Number of times that a small file is read if it is replaced meanwhile.
-const READS_MAX: usize = 5;
 
 /// The variables that take the place of the environment's, by the URL at and below which they apply.
 static VARIABLES: Mutex<BTreeMap<String, BTreeMap<String, String>>> = Mutex::new(BTreeMap::new());
@@ -61,8 +57,6 @@ pub struct Location {
     /// The URL, or the absolute path.
     name: String,
     dir: Option<PathBuf>,
-    /// Set for a bucket.
-    backoff: Option<Arc<Backoff>>,
 }
 
 impl fmt::Debug for Location {
@@ -111,13 +105,13 @@ impl Location {
         let store = LocalFileSystem::new_with_prefix(place).map_err(described)?;
         let store = Arc::new(store.with_fsync(true).with_automatic_cleanup(true));
         let dir = Some(place.to_owned());
-        Ok(Self { store, prefix: Key::default(), name: name_of(place)?, dir, backoff: None })
+        Ok(Self { store, prefix: Key::default(), name: name_of(place)?, dir })
     }
 
     /// Returns an empty place in memory, for tests.
     pub fn in_memory() -> Self {
         let store = Arc::new(InMemory::new());
-        Self { store, prefix: Key::default(), name: "memory".to_owned(), dir: None, backoff: None }
+        Self { store, prefix: Key::default(), name: "memory".to_owned(), dir: None }
     }
 
     /// Opens a place, and creates it if it is a directory.
@@ -187,13 +181,7 @@ impl Location {
             let wrong = || format!("{RETRY_VARIABLE} must be a number of seconds, not {text:?}");
             retry.period = Duration::from_secs(text.parse().ok().with_context(wrong)?);
         }
-        let backoff = Arc::new(Backoff::new(retry));
-        let signer = Arc::new(Signer { region: region.clone(), store: OnceLock::new() });
-        let requests = Requests {
-            inner: connector,
-            backoff: Arc::clone(&backoff),
-            signer: Arc::clone(&signer),
-        };
+        let shared = Arc::new(Bucket::new(region.clone(), retry));
         let mut builder = AmazonS3Builder::new()
             .with_bucket_name(bucket)
             .with_region(region)
@@ -201,8 +189,8 @@ impl Location {
             .with_disable_bulk_delete(
                 named("AWS_DISABLE_BULK_DELETE").is_some_and(|it| it == "true"),
             )
-            .with_retry(RetryConfig { max_retries: 0, ..RetryConfig::default() })
-            .with_http_connector(requests)
+            .with_retry(retry.config())
+            .with_http_connector(Requests { connector, bucket: Arc::clone(&shared) })
             .with_client_options(options);
         if named("AWS_ACCESS_KEY_ID").is_none_or(|it| it.is_empty()) && has_role(&named) {
             for name in ROLE_VARIABLES.into_iter().flatten() {
@@ -220,9 +208,9 @@ impl Location {
         }
         install_provider();
         let store = Arc::new(builder.build().map_err(described)?);
-        signer.store.get_or_init(|| Arc::downgrade(&store));
+        shared.store.get_or_init(|| Arc::downgrade(&store));
         let name = format!("{SCHEME}{path}");
-        Ok(Self { store, prefix, name, dir: None, backoff: Some(backoff) })
+        Ok(Self { store, prefix, name, dir: None })
     }
 
     /// Returns a folder within this one.
@@ -232,7 +220,6 @@ impl Location {
             prefix: self.key(name)?,
             name: format!("{}/{name}", self.name),
             dir: self.dir.as_ref().map(|dir| dir.join(name)),
-            backoff: self.backoff.clone(),
         })
     }
 
@@ -268,25 +255,12 @@ impl Location {
             Err(object_store::Error::NotFound { .. }) => return Ok(None),
             Err(error) => return Err(described(error).context(what)),
         };
-        let pieces = match self.backoff.clone() {
-            Some(backoff) => download::resuming(Arc::clone(&self.store), backoff, found),
-            None => found.into_stream().map_err(described).boxed(),
-        };
-        Ok(Some(pieces.map_err(move |error| error.context(what.clone())).boxed()))
+        let pieces = found.into_stream();
+        Ok(Some(pieces.map_err(move |error| described(error).context(what.clone())).boxed()))
     }
 
     /// Returns the contents of a small file; `None` if it is not there.
     pub async fn get(&self, name: &str) -> anyhow::Result<Option<Vec<u8>>> {
-        for _ in 1..READS_MAX {
-            match self.get_once(name).await {
-                Err(error) if error.is::<download::Replaced>() => {}
-                result => return result,
-            }
-        }
-        self.get_once(name).await
-    }
-
-    async fn get_once(&self, name: &str) -> anyhow::Result<Option<Vec<u8>>> {
         let Some(mut pieces) = self.stream(name).await? else { return Ok(None) };
         let mut whole = Vec::new();
         while let Some(piece) = pieces.try_next().await? {

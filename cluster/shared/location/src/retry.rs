@@ -1,25 +1,15 @@
-//! Pauses between the attempts of a request, and the warnings meanwhile.
-//!
-//! `object_store` counts its limit from the start of a request, so it never repeats a long download or a timeout. Here
-//! the limit counts from the first failure.
+//! Limits of waiting for a bucket. `object_store` repeats the requests, and resumes the downloads.
 
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use tokio::time::Instant;
+use object_store::{BackoffConfig, RetryConfig};
 
-use crate::failure::Failure;
-
-const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
-/// A shorter fault is not worth a warning.
-const QUIET_MAX: Duration = Duration::from_secs(1);
-const WARN_INTERVAL: Duration = Duration::from_secs(20);
 
 /// Limits of waiting for a bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Retry {
-    /// Time from a request's first failure to its last attempt.
+    /// Time from a request's start to its last attempt. A download that breaks off later is not resumed.
     pub(crate) period: Duration,
     /// Longest silence of the server during a read.
     pub(crate) read_timeout: Duration,
@@ -28,8 +18,8 @@ pub struct Retry {
 }
 
 impl Retry {
-    /// For work that must outlast an outage, such as a backup.
-    pub const LONG: Self = Self::of_seconds(300, 30, 300);
+    /// For work that must outlast an outage, such as a backup. The period has room to repeat what has timed out.
+    pub const LONG: Self = Self::of_seconds(300, 30, 280);
     /// For small files that a user is waiting for.
     pub const BRIEF: Self = Self::of_seconds(1, 4, 10);
 
@@ -40,49 +30,12 @@ impl Retry {
             upload_timeout: Duration::from_secs(upload_timeout),
         }
     }
-}
 
-/// Shared by all requests to a bucket, so that they warn as one.
-#[derive(Debug)]
-pub(crate) struct Backoff {
-    pub(crate) retry: Retry,
-    warned: Mutex<Option<Instant>>,
-}
-
-impl Backoff {
-    pub(crate) fn new(retry: Retry) -> Self {
-        Self { retry, warned: Mutex::default() }
-    }
-
-    /// Waits for the next attempt to reach `target`, which has failed `since` then. Fails if there is to be none.
-    pub(crate) async fn pause(
-        &self,
-        target: &str,
-        since: Instant,
-        failure: Failure,
-    ) -> Result<(), Failure> {
-        let waited = since.elapsed();
-        let left = self.retry.period.saturating_sub(waited);
-        if !failure.is_transient {
-            return Err(failure);
-        } else if left.is_zero() {
-            let text = format!("gave up on {target} after {} s: {failure}", waited.as_secs());
-            return Err(Failure { text, ..failure });
+    pub(crate) fn config(self) -> RetryConfig {
+        RetryConfig {
+            backoff: BackoffConfig { max_backoff: PAUSE_MAX, ..BackoffConfig::default() },
+            max_retries: usize::MAX,
+            retry_timeout: self.period,
         }
-        if (waited > QUIET_MAX || failure == Failure::silence()) && self.is_warning_due() {
-            tracing::warn!("waiting for {target}, for up to {} s more: {failure}", left.as_secs());
-        }
-        let pause = waited.clamp(PAUSE_MIN, PAUSE_MAX).mul_f64(rand::random_range(0.5..1.0));
-        tokio::time::sleep(pause.min(left)).await;
-        Ok(())
-    }
-
-    fn is_warning_due(&self) -> bool {
-        let mut warned = self.warned.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_due = warned.is_none_or(|at| at.elapsed() >= WARN_INTERVAL);
-        if is_due {
-            *warned = Some(Instant::now());
-        }
-        is_due
     }
 }
