@@ -9,6 +9,7 @@
 //! - A request body is never logged, and a card number in it is refused before anything reads it.
 //! - The cluster is reached by one `rowlock_client::Client`. Tests bring one over a transport of their own, with a
 //!   node in memory behind it.
+//! - Nothing starts before the [`version_gate`] is open, so no other code asks for an old cluster version.
 //! - A crate uses only those below it:
 //!
 //! ```text
@@ -30,5 +31,6 @@ mod registration;
 mod router;
 pub mod run;
 pub mod signals;
+pub mod version_gate;
 
 pub use router::{declarations, monitoring_router, router};

@@ -41,6 +41,7 @@ use tokio_util::sync::CancellationToken;
 use crate::background::{self, Loops, Registrant};
 use crate::config::{Config, PaymentProvider};
 use crate::router::{monitoring_router, router};
+use crate::version_gate::{OldShard, VersionGate};
 use crate::{providers, registration};
 
 /// Timeout of calls to the cluster: shorter than that of a route, so that the call fails first.
@@ -171,6 +172,16 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     let connecting = Box::pin(Client::connect_checked(cluster, tls.clone()));
     let Some(client) = stop.run_until_cancelled(connecting).await else { return Ok(()) };
     let client = client.context("connect to the cluster")?;
+
+    let mut gate = VersionGate::new(&client);
+    let listeners: Vec<_> = std::iter::once(&listener).chain(&monitoring).collect();
+    let waiting = Box::pin(gate.wait(&listeners));
+    let Some(waited) = stop.run_until_cancelled(waiting).await else { return Ok(()) };
+    waited.context("answer probes before the start")?;
+
+    let (stop, close) = (stop.child_token(), CancellationToken::new());
+    let silent_shards = tokio::spawn(stop_at_old_shard(gate, stop.clone(), close.clone()));
+
     let identity = Identity { cluster: client.map().cluster, shards: client.shard_count() };
     let index = match &config.data {
         Some(dir) => Index::in_directory(&dir.join(SEARCH_DIR), identity)?,
@@ -207,7 +218,6 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         "serves"
     );
     // The listener closes only after `--stop-delay`, so that load balancers first see that this server is not ready.
-    let close = CancellationToken::new();
     let shutdown = {
         let (app, stop, close) = (app.clone(), stop.clone(), close.clone());
         let wait = Duration::from_secs(config.stop_delay);
@@ -215,7 +225,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
             let has_lost_index =
                 stop.run_until_cancelled(until_index_is_lost(&app)).await.is_some();
             app.stop();
-            tokio::time::sleep(wait).await;
+            close.run_until_cancelled(tokio::time::sleep(wait)).await;
             close.cancel();
             (has_lost_index, Instant::now())
         }
@@ -273,8 +283,24 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         !has_lost_index,
         "the search index is lost: start the server again, which rebuilds it"
     );
+    silent_shards.await.context("check the versions of the shards")??;
     tracing::info!("stopped");
     Ok(())
+}
+
+/// Stops the loops and closes the listeners, without `--stop-delay`, if a shard that was silent at the start turns out to
+/// be below the minimum version. The service manager restarts the server, which then waits at the gate.
+async fn stop_at_old_shard(
+    gate: VersionGate,
+    stop: CancellationToken,
+    close: CancellationToken,
+) -> Result<(), OldShard> {
+    let checked = stop.run_until_cancelled(gate.check_silent_shards()).await.unwrap_or(Ok(()));
+    if checked.is_err() {
+        stop.cancel();
+        close.cancel();
+    }
+    checked
 }
 
 /// A server whose commit has panicked is never ready again, and service managers restart only one that exits.

@@ -49,7 +49,7 @@ pub fn check_name(field: &str, value: &str) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Parses the name of a fee, tax or capacity. Released programs send these with line breaks, which become spaces.
+/// Parses the name of a fee, tax or capacity. Line breaks become spaces.
 pub fn parse_label(field: &str, value: &str) -> Result<String, Problem> {
     let label = without_controls(value);
     check_text(field, &label, NAME_BYTES_MAX)?;

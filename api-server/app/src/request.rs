@@ -2,8 +2,7 @@
 //!
 //! This module derives a request's keys and ids, and detects a key that is reused with another body on this server.
 //! Repeats are recognised elsewhere. The router has the cluster record a request's commands (`api_http::repeats`).
-//! Holds and payments do without that: the event and the provider store their keys. Before cluster version 3 there are
-//! only those, derived ids, the keys of organisers' changes to an event, and the feeds (`caches::idempotency`).
+//! Holds and payments do without that: the event and the provider store their keys.
 
 use std::cell::RefCell;
 use std::collections::hash_map::Entry;

@@ -14,8 +14,6 @@ use crate::gzip;
 /// An organiser's reply must not be served to others, and `Accept` chooses the format of a seat map.
 const VARY_OF_API: HeaderValue = HeaderValue::from_static("authorization, accept, accept-encoding");
 const VARY_OF_FILE: HeaderValue = HeaderValue::from_static("accept-encoding");
-/// Releases up to 0.2.0 end the tag of a compressed file in this way.
-const GZIP_TAG_END: &str = "-gzip\"";
 
 /// Time for which a reply may be cached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,13 +56,7 @@ pub(crate) fn etag(body: &[u8]) -> String {
 
 /// Returns true if the request's `If-None-Match` header matches `tag`, which is quoted and has no `W/`.
 pub fn matches_etag(request: &HeaderMap, tag: &str) -> bool {
-    let is_match = |given: &str| {
-        let given = given.strip_prefix("W/").unwrap_or(given);
-        match given.strip_suffix(GZIP_TAG_END) {
-            Some(start) => tag.strip_suffix('"') == Some(start),
-            None => given == tag,
-        }
-    };
+    let is_match = |given: &str| given.strip_prefix("W/").unwrap_or(given) == tag;
 
     let lines = request.get_all(header::IF_NONE_MATCH).iter().filter_map(|line| line.to_str().ok());
     lines

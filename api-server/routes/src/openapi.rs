@@ -73,7 +73,6 @@ const REPEATS: &str = "A repeat with the same key and body has no second effect.
     request made or changed, as that is now; POST /bookings shows the hold as it was granted. Never use a key for another body: \
     orders of places or money are then refused with 422 idempotency-key-reused, and other requests may be. A key belongs to its caller and route, and lasts 24 hours. \
     Beyond 100,000 keys in a shard, the busiest event loses its oldest; holds, payments and scans don't count. \
-    Until cluster version 3 is finalised, an event keeps the keys of its organiser's last 1,000 changes. \
     A refused request may be judged again; a refused hold stays refused for \
     ten minutes.";
 /// JSON pointer to the description of a JSON body.

@@ -161,8 +161,6 @@ fn actions() -> Vec<Route> {
             rate_limit: Guests;
         POST "/bookings/{bookingId}/pay" => payment::pay: PayerForm, NoKeys, KiB(64),
             Nonce("POST /bookings/{bookingId}/payment"), is_essential: true;
-        POST "/bookings/{bookingId}/buyer" => booking::set_buyer: OwnerForm, NoKeys, KiB(64), Unkeyed;
-        POST "/bookings/{bookingId}/address" => booking::set_buyer: OwnerForm, NoKeys, KiB(64), Unkeyed;
         POST "/bookings/{bookingId}/promotion" => promotion::submit: OwnerForm, NoKeys, KiB(64), Unkeyed,
             rate_limit: Guests;
         POST "/bookings/{bookingId}/ticket-types" => booking::set_ticket_types: OwnerForm, NoKeys, KiB(64), Unkeyed;

@@ -34,7 +34,6 @@ pub struct Config {
     pub metrics_listen: Option<SocketAddr>,
     /// Further address for /metrics, which also stays at the shop's address for this machine. If it can't be opened, the
     /// server only warns. --metrics-listen takes its place.
-    // Release 0.2.0 refuses unknown variables with the usual prefix, and ignores this one.
     #[arg(long, env = "ROWLOCK_EXTRA_METRICS_LISTEN")]
     pub extra_metrics_listen: Option<SocketAddr>,
     /// Address to send traces to, by OTLP over HTTP, such as http://collector:4318/v1/traces. Without it, tracing is

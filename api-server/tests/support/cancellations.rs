@@ -21,10 +21,6 @@ impl Sale {
         Self { booking: booked.id(), server, event }
     }
 
-    pub(crate) async fn at_version_1() -> Self {
-        Self::on(Server::at_version_1()).await
-    }
-
     /// Sends the organiser's `action`. An empty key or body is left out.
     pub(crate) async fn send(&self, action: &str, key: &str, body: &str) -> Reply {
         let (path, token) = (format!("/events/{}/{action}", self.event), self.token());

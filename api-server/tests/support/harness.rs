@@ -140,7 +140,7 @@ impl Server {
         Self::over(self.cluster.clone(), Arc::clone(&self.app.provider))
     }
 
-    /// A server of a cluster whose upgrade is not finalised.
+    /// A server of a cluster at version 1, for making old stored data. It has not passed the version gate.
     pub(crate) fn at_version_1() -> Self {
         Self::resumed(Cluster::at_version(ClusterVersion::V1), "")
     }

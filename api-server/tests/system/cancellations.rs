@@ -58,10 +58,11 @@ async fn desk_shows_the_end_of_a_grace_period_without_a_reload() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn desk_before_the_upgrade_is_finalised_says_that_cancelling_is_final() {
-    let sale = Sale::at_version_1().await;
+async fn desk_says_that_cancelling_without_a_grace_period_is_final() {
+    let sale = Sale::on(Server::new()).await;
     let mut page = open_desk(&sale, Screen::Desktop).await;
     page.click("Cancel the event").await;
+    page.fill("Time to take it back", "None").await;
     page.see("This is final").await;
     page.check("cancel-final").await;
     page.click("Cancel the event and refund").await;

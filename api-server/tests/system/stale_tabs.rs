@@ -169,14 +169,6 @@ async fn checkout(tabs: &mut Tabs, event: &str) -> String {
     .await;
     assert_eq!(tabs.server.ledger_lines("succeed"), 0);
 
-    // Only pages of earlier releases have these forms.
-    for route in ["/bookings/{bookingId}/buyer", "/bookings/{bookingId}/address"] {
-        let action = route.replace("/bookings/{bookingId}", &order);
-        tabs.page.run(&format!("document.getElementById('pay').action = '{action}'")).await;
-        tabs.choose_elsewhere(event, "1.2").await;
-        tabs.stale(route, "name=Gus&address=Quay", "On the receipt: Gus, Quay").await;
-    }
-
     tabs.leave(&order, &order).await;
     tabs.page.fill("Ticket type for", "Child").await;
     tabs.page.see("Pay $60.00").await;

@@ -5,7 +5,6 @@
 //! and their seat picker.
 //!
 //! The code handles these cases:
-//! - API servers of earlier releases would ignore the setting: it needs cluster version 3.
 //! - A server dies between creating an event and storing the setting: the event is a draft, and a repeat completes it.
 //! - The setting can't be read: the hold fails. Pages rely on the index, so that they outlast an outage.
 //! - The setting changes during a sale: holds can still be paid, and buyers who paid here keep getting emails.
@@ -31,7 +30,7 @@ const READ_TIME_MAX: Duration = Duration::from_millis(250);
 
 /// The event's online seller. `shop`, the default, is anybody: Rowlock's pages and every caller of the API. With `api`,
 /// only the organiser's own shop and the desk can hold places, and the event has no page, search hit or emails to
-/// buyers. Its embed works only with `mode="select"`. `api` needs cluster version 3.
+/// buyers. Its embed works only with `mode="select"`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub enum SoldBy {
@@ -52,14 +51,6 @@ pub async fn shown(app: &App, event: EventId) -> SoldBy {
     if is_api { SoldBy::Api } else { SoldBy::Shop }
 }
 
-/// Refuses a setting that can't be stored. Call it before the request changes anything.
-pub(crate) async fn check(app: &App, wanted: Option<SoldBy>) -> Result<(), Problem> {
-    match wanted {
-        Some(SoldBy::Api) => app.require_version_3("soldBy: api").await,
-        Some(SoldBy::Shop) | None => Ok(()),
-    }
-}
-
 /// Stores the setting, after the rest of a request has taken effect.
 pub(crate) async fn store(
     call: &Call,
@@ -68,19 +59,8 @@ pub(crate) async fn store(
 ) -> Result<(), Problem> {
     let (Call { app, caller, request }, Some(wanted)) = (call, wanted) else { return Ok(()) };
     let patch = Patch::default().set_flag(SOLD_BY_API, wanted == SoldBy::Api);
-    match app.set_attributes(event, patch, caller.user, request.step_key()).await {
-        // Cluster version 1 has no attributes, so there is none to remove.
-        Err(error)
-            if wanted == SoldBy::Shop
-                && matches!(
-                    error.code(),
-                    Some(ErrorCode::UpgradeNotFinalized | ErrorCode::Malformed)
-                ) =>
-        {
-            Ok(())
-        }
-        stored => stored.map_err(|error| Problem::from(error).after_side_effect()),
-    }
+    let stored = app.set_attributes(event, patch, caller.user, request.step_key()).await;
+    stored.map_err(|error| Problem::from(error).after_side_effect())
 }
 
 /// Refuses a buyer who asks for places, or for a turn at them, unless the organiser's shop acts for them.

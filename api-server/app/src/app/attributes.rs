@@ -1,6 +1,4 @@
 //! Reads and writes attributes through the cache. [`rowlock_facts::attributes::keys`] declares their keys.
-//!
-//! Under cluster version 1 all attributes are empty, and can't be set.
 
 use rowlock_client::attributes::Holder as StoredHolder;
 use rowlock_facts::attributes::{self, AttributesOf, Holder, Patch};

@@ -93,11 +93,8 @@ impl Claim {
             };
 
             self.may_be_held = false;
-            match error.code() {
-                Some(ErrorCode::AlreadyExists) => {}
-                // Cluster version 1 has no attributes, and must still take edits.
-                Some(ErrorCode::UpgradeNotFinalized | ErrorCode::Malformed) => return Ok(()),
-                Some(_) | None => return Err(error.into()),
+            if error.code() != Some(ErrorCode::AlreadyExists) {
+                return Err(error.into());
             }
         }
 

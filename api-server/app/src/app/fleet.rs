@@ -4,9 +4,8 @@
 //! each lease (`assignment`). A preferred server that finds its lease taken announces that it waits. The holder gives
 //! the lease back only if its own roster prefers that server too.
 //!
-//! So a lease stays where it is if two rosters differ, or if the preferred server can't reach the shard. A server of
-//! 0.2.0 announces no consumers and is never preferred, but keeps any lease that it finds free. Without a roster, a
-//! server takes every free lease.
+//! So a lease stays where it is if two rosters differ, or if the preferred server can't reach the shard. Without a
+//! roster, a server takes every free lease.
 
 pub mod assignment;
 mod renewals;

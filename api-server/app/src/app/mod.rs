@@ -17,7 +17,6 @@ pub(crate) mod quorum;
 pub mod restores;
 pub mod sellable;
 pub mod supervisor;
-mod version;
 
 use std::ops::Deref;
 use std::path::PathBuf;

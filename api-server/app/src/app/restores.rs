@@ -2,7 +2,7 @@
 //! the same revisions, and only this time tells them apart.
 //!
 //! Invariant: it is stored before the restore's markers are removed, and before its first webhook message is made. So a
-//! message keeps its id, also in a cluster that an earlier release restored, which gets no time.
+//! message keeps its id, also after a restore whose markers were removed without a stored time.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -68,9 +68,7 @@ impl App {
             // All requests share this record, so it is no step of the one that happens to write it.
             let app = self.for_attempt(None);
             match app.set_attributes(holder, patch, CLUSTER, request_key()).await {
-                Err(Error::Refused(it))
-                    if [ErrorCode::AlreadyExists, ErrorCode::UpgradeNotFinalized]
-                        .contains(&it.code) => {}
+                Err(Error::Refused(it)) if it.code == ErrorCode::AlreadyExists => {}
                 written => written?,
             }
         }

@@ -23,12 +23,10 @@ use std::cmp::Reverse;
 use api_base::problem::Problem;
 use api_domain::owner::{Owner, StoredOrder, buyer_email};
 use api_domain::places::place_count;
-use rowlock_client::types::{Booking, BookingId, BookingState, Event, TicketId, UserId};
+use rowlock_client::types::{BookingId, TicketId, UserId};
 use rowlock_client::user_lists::{Listing, ListingAge};
 use rowlock_client::{Answered, Error, subject};
 use rowlock_proto::ErrorCode;
-use rowlock_proto::version::ClusterVersion;
-use serde_json::json;
 
 use super::secrets::OrderToken;
 use crate::app::App;
@@ -39,12 +37,10 @@ const PURPOSE: &str = "order";
 /// Minimum length of a guest's Idempotency-Key in characters. It identifies a repeated request, so it must be hard to
 /// guess.
 pub const KEY_CHARS_MIN: usize = 16;
-/// Number of an email address's newest bookings that are counted towards the purchase limit.
-const COUNTED_BOOKINGS_MAX: u32 = 100;
 /// Page size for reading a user's list.
 const PAGE_BOOKINGS: u32 = 100;
 
-/// Calls `with` with what a link's secret is derived from. Version 0 adds nothing, as in links of earlier releases.
+/// Calls `with` with what a link's secret is derived from. Version 0 adds nothing, or links that buyers have would break.
 fn with_parts<T>(
     booking: BookingId,
     email: &str,
@@ -209,40 +205,6 @@ pub fn guest_caller(app: &App, email: &str, sent: &Request) -> Result<(Caller, R
     // The user id is derived from the request, so a repeated request gets the same one.
     let user = subject::user_id(&format!("guest {}", hex::encode(request.bytes(4))));
     Ok((Caller::guest(user), request))
-}
-
-/// Under cluster version 1, refuses a hold that exceeds the limit of places per person, counting the listed purchases
-/// with the address. Two orders that are paid at the same time are not counted together. Later versions check this in
-/// the cluster.
-pub async fn check_purchase_limit(
-    app: &App,
-    email: &str,
-    event: &Event,
-    booking: &Booking,
-) -> Result<(), Problem> {
-    let limit = event.spec.max_seats_per_user;
-    let shard = app.inventory.shard_of(event.id.slot());
-    if limit == 0 || app.inventory.cluster_version(shard).await? >= ClusterVersion::V2 {
-        return Ok(());
-    }
-    let bought = match app.inventory.guest(email).await? {
-        Some(guest) => {
-            app.inventory.user_list(guest, None, 0, COUNTED_BOOKINGS_MAX).await?.value.items
-        }
-        None => Vec::new(),
-    };
-    let paid = |it: &&Listing| {
-        it.event == event.id && it.booking != booking.id && it.state == BookingState::Confirmed
-    };
-    let places = place_count(booking);
-    let owned: u32 = bought.iter().filter(paid).map(|it| it.places).sum();
-    if owned.saturating_add(places) > limit {
-        let what = format!("this event has a limit of {limit} places per person");
-        return Err(
-            Problem::new(ErrorCode::LimitExceeded, what).with("maxSeatsPerUser", json!(limit))
-        );
-    }
-    Ok(())
 }
 
 /// Returns the newest paid bookings and open renewals whose buyer has this address, at most `count_max`.

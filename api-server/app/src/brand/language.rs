@@ -85,7 +85,7 @@ pub async fn carry_over(app: &App, old: &Booking, new: &Booking, key: RequestKey
     }
 }
 
-/// A sale must not fail for its language, so errors are ignored. Cluster version 1 refuses the command.
+/// A sale must not fail for its language, so errors are ignored.
 async fn store(app: &App, booking: &Booking, language: Language, key: RequestKey) {
     let patch = Patch::default().set(LANGUAGE, language.tag().to_owned());
     let stored = Box::pin(app.set_attributes(booking.id, patch, booking.user, key));

@@ -8,8 +8,8 @@
 //! failures:
 //! - The feed lags behind the state: the lookup waits until the feed reaches the caller's revision.
 //! - Another server applied the request before this one started: the recent part of each feed is replayed at startup.
-//! - The feed lacks the request, after a restore or on a new replica: the state has the keys of creations and transfers
-//!   from cluster version 2 on. For an earlier request, the caller decides by what can't have changed.
+//! - The feed lacks the request, after a restore or on a new replica: the state has the keys of creations and transfers.
+//!   Records that were stored under cluster version 1 lack them, so there the caller decides by what can't have changed.
 
 use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};

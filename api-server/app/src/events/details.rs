@@ -215,7 +215,6 @@ pub async fn check_draft(
     check_length("description", &new.description, DESCRIPTION_BYTES_MAX)?;
     check_url(new.image_url.as_deref().unwrap_or(""))?;
     check_currency(&new.currency)?;
-    sold_by::check(app, new.sold_by).await?;
     let date_ms = parse_time("date", &new.date)?;
     let sale_start_ms = parse_time("saleStartDate", &new.sale_start_date)?;
     if sale_start_ms >= date_ms {
@@ -352,7 +351,6 @@ pub async fn update(
         max_seats_per_user: change.max_seats_per_user,
         place: Some(venue_location(venue)).filter(|place| *place != event_location(&event.spec)),
     };
-    sold_by::check(app, change.sold_by).await?;
     let moved = reschedule::update_event(call, event, patch).await?;
     sold_by::store(call, event.id, change.sold_by).await?;
     Ok(moved)
@@ -404,7 +402,7 @@ pub struct ManagerDetails {
     pub details: EventDetails,
     pub prices: BTreeMap<String, Amount>,
     pub sold_by: SoldBy,
-    /// `None` in a stale answer, which must not wait for a leader.
+    /// `None` in a stale answer.
     pub grace_seconds_max: Option<u64>,
     /// This and `emails` are empty in a stale answer.
     pub clashes: Vec<Clash>,
@@ -418,8 +416,7 @@ async fn for_manager(
 ) -> Result<Answered<ManagerDetails>, Problem> {
     let event = &found.value.event;
     let prices = named_prices(&event.spec, &*app.layout_of(event).await?);
-    let grace_seconds_max =
-        if is_current { Some(lifecycle::grace_seconds_max(app, event.id).await?) } else { None };
+    let grace_seconds_max = is_current.then_some(lifecycle::GRACE_SECONDS_MAX);
     let sold_by = sold_by::shown(app, event.id).await;
     let clashes = match HallTime::of(event).filter(|_| is_current) {
         Some(time) => Box::pin(time.clashes(app, &[])).await,

@@ -5,11 +5,11 @@
 //! automatically for every buyer.
 //!
 //! The event's attributes say which channel and code those are. Their names contain a hash of the event's id, so that
-//! they are not the organiser's. Late sales from before cluster version 4 have no such attributes, and are recognised
-//! by the names that earlier releases use. The code handles these failures:
-//! - The organiser has a channel or a code of those earlier names: it stays theirs, and the late sale gets its own.
+//! they are not the organiser's. Late sales that were stored before cluster version 4 have no such attributes, and are
+//! recognised by their fixed names. The code handles these failures:
+//! - The organiser has a channel or a code of those fixed names: it stays theirs, and the late sale gets its own.
 //! - The request fails after it has stored the end: the attributes were stored before, so its repeat can't take the
-//!   organiser's channel for an earlier late sale.
+//!   organiser's channel for a late sale under the fixed names.
 //! - Two requests set the first late end at once: both derive the same names.
 
 use api_base::problem::Problem;
@@ -18,9 +18,7 @@ use rowlock_client::terms::Channel;
 use rowlock_client::types::{Event, EventId};
 use rowlock_facts::attributes::keys::event::{LATE_SALE_CHANNEL, LATE_SALE_CODE};
 use rowlock_facts::attributes::{AttributesOf, Patch};
-use rowlock_proto::ErrorCode;
 use rowlock_proto::shard::hash64;
-use rowlock_proto::version::ClusterVersion;
 
 use crate::access::find;
 use crate::app::{App, Call};
@@ -67,14 +65,15 @@ impl Names {
     }
 }
 
-/// True if an event without the attributes has a late sale under the names of earlier releases.
+/// True if an event without the attributes has a late sale under the fixed names.
 async fn has_legacy_sale(app: &App, event: &Event) -> Result<bool, Error> {
+    if !ends_late(event) {
+        return Ok(false);
+    }
+
     let channels = app.inventory.terms(event.id, 0, 0).await?.value.channels;
     let named = channels.into_iter().find(|(channel, ..)| channel.name == LEGACY_CHANNEL);
     let Some((channel, _, seats)) = named else { return Ok(false) };
-    if !may_have_legacy_sale(app, event).await? {
-        return Ok(false);
-    }
 
     let codes = find::access_codes(app, event.id).await?;
     Ok(match codes.iter().find(|known| known.code == LEGACY_CODE) {
@@ -89,17 +88,9 @@ async fn has_legacy_sale(app: &App, event: &Event) -> Result<bool, Error> {
     })
 }
 
-async fn are_legacy_names_free(app: &App, event: EventId) -> Result<bool, Error> {
-    let channels = app.inventory.terms_summary(event).await?.value.channels;
-    let codes = find::access_codes(app, event).await?;
-    Ok(channels.iter().all(|(channel, ..)| channel.name != LEGACY_CHANNEL)
-        && codes.iter().all(|known| known.code != LEGACY_CODE))
-}
-
-/// From version 4, a late end is stored only after the attributes. So a late end without them is older.
-async fn may_have_legacy_sale(app: &App, event: &Event) -> Result<bool, Error> {
-    let is_late = event.life.sale_ends_ms > event.spec.date_ms;
-    Ok(is_late || app.version_of(event.id).await? < ClusterVersion::V4)
+/// A late end is stored only after the attributes, so an event that has one without them uses the fixed names.
+fn ends_late(event: &Event) -> bool {
+    event.life.sale_ends_ms > event.spec.date_ms
 }
 
 fn channel_until(name: &str, closes_ms: u64) -> Channel {
@@ -129,8 +120,7 @@ pub(crate) async fn code(app: &App, id: EventId) -> Result<Option<String>, Error
             .codes
             .iter()
             .any(|known| known.code == LEGACY_CODE && known.channel == LEGACY_CHANNEL);
-    let is_legacy =
-        may_have_code && may_have_legacy_sale(app, &app.inventory.event(id).await?.value).await?;
+    let is_legacy = may_have_code && ends_late(&app.inventory.event(id).await?.value);
     Ok(is_legacy.then(|| LEGACY_CODE.to_owned()))
 }
 
@@ -144,19 +134,6 @@ pub(crate) async fn prepare_end(
     let known = Names::find(app, event, &app.fresh_attributes(event.id).await?).await?;
     if known.is_some() || ends_ms <= event.spec.date_ms {
         return Ok(known);
-    }
-
-    // Until version 4, API servers may run that know only the earlier names.
-    let version = app.version_of(event.id).await?;
-    if version < ClusterVersion::V4 && are_legacy_names_free(app, event.id).await? {
-        return Ok(Some(Names::legacy()));
-    }
-    if version < ClusterVersion::V2 {
-        let detail = format!(
-            "this event has its own channel \"{LEGACY_CHANNEL}\" or access code \"{LEGACY_CODE}\", so a sale after \
-             its start needs cluster version 2: an operator has to run `rowctl upgrade finalize`"
-        );
-        return Err(Problem::new(ErrorCode::UpgradeNotFinalized, detail));
     }
 
     let names = Names::derived(event.id);

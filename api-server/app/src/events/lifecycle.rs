@@ -4,14 +4,13 @@ use api_base::problem::Problem;
 use rowlock_client::life::CANCELLATION_GRACE_MS_MAX;
 use rowlock_client::types::{Event, EventId};
 use rowlock_client::{Answered, Error, Position};
-use rowlock_proto::version::ClusterVersion;
 use serde::{Deserialize, Deserializer};
 use sha2::{Digest as _, Sha256};
 use utoipa::ToSchema;
 
 use super::managed::position_of;
 use super::season_attributes::require_sale_until_deadline;
-use crate::app::{App, Call};
+use crate::app::Call;
 use crate::events::late_sales;
 use crate::fields::{REASON_BYTES_MAX, check_text, parse_time, parse_time_or_zero};
 
@@ -26,9 +25,7 @@ pub struct SaleEnd {
     #[schema(value_type = Option<String>)]
     sale_end_date: Option<Option<String>>,
     /// When the desk stops selling. If null, it sells until the event is over: until `endDate`, or else until the end
-    /// of its last day or six hours after its start. If left out, it stays as it is, except on a cluster that was
-    /// upgraded from a single end of sale: there it follows `saleEndDate` while the two are equal, or if it is null
-    /// when the sale is reopened.
+    /// of its last day or six hours after its start. If left out, it stays as it is.
     #[serde(default, deserialize_with = "present")]
     #[schema(value_type = Option<String>)]
     desk_sale_end_date: Option<Option<String>>,
@@ -102,12 +99,6 @@ pub async fn uncancel(call: &Call, event: EventId) -> Result<Position, Problem> 
     )
 }
 
-/// Returns the longest grace period that the event's shard accepts.
-pub async fn grace_seconds_max(app: &App, event: EventId) -> Result<u64, Problem> {
-    let version = app.inventory.cluster_version(app.inventory.shard_of(event.slot())).await?;
-    Ok(if version >= ClusterVersion::V2 { GRACE_SECONDS_MAX } else { 0 })
-}
-
 pub async fn set_end(call: &Call, event: &Event, new: SaleEnd) -> Result<(), Problem> {
     let Call { app, caller, request } = call;
     let SaleEnd { sale_end_date, desk_sale_end_date } = new;
@@ -123,7 +114,6 @@ pub async fn set_end(call: &Call, event: &Event, new: SaleEnd) -> Result<(), Pro
         false => Box::pin(late_sales::prepare_end(call, event, ends_ms)).await?,
     };
 
-    // The desk comes first, so that a cluster of version 1 refuses the request before it changes anything.
     if let Some(desk_ms) = desk_ms
         && desk_ms != app.inventory.event_details(event.id).await?.value.desk_ends_ms
     {
@@ -132,7 +122,7 @@ pub async fn set_end(call: &Call, event: &Event, new: SaleEnd) -> Result<(), Pro
         position_of(event.id, set)?;
     }
     if !is_desk_only {
-        let set = set_online_end(call, event, late_sale, ends_ms, desk_ms.is_none()).await;
+        let set = set_online_end(call, event, late_sale, ends_ms).await;
         position_of(event.id, set)?;
     }
     Ok(())
@@ -143,44 +133,12 @@ async fn set_online_end(
     event: &Event,
     late_sale: Option<late_sales::Names>,
     ends_ms: u64,
-    desk_may_follow: bool,
 ) -> Result<Answered<()>, Error> {
     let Call { app, caller, request } = call;
-    let before_ms = event.life.sale_ends_ms;
-    let desk_may_follow = desk_may_follow && ends_ms != before_ms;
-    let follow = |from_ms| move_linked_desk_end(call, event.id, from_ms, ends_ms);
-    let reopens = desk_may_follow && app.inventory.event_details(event.id).await?.value.can_reopen;
-    // The desk comes first: the retry of a request that failed halfway finds that the ends differ, and sets the other.
-    let has_followed = desk_may_follow && follow(before_ms).await?;
     let set =
         app.inventory.set_sale_end(event.id, ends_ms, caller.user, request.step_key()).await?;
-    if desk_may_follow && !has_followed {
-        // An upgrade that is being finalised may have copied the old end to the desk meanwhile.
-        follow(before_ms).await?;
-    }
-    if reopens && !has_followed {
-        // A sale that ended before the upgrade has no copy of its end, and takes one only now that it is open.
-        follow(0).await?;
-    }
     late_sales::set_end(call, event, late_sale, ends_ms).await?;
     Ok(set)
-}
-
-/// Sets the desk's end if the cluster links the ends, and it is `from_ms`. Returns true if it did.
-async fn move_linked_desk_end(
-    call: &Call,
-    event: EventId,
-    from_ms: u64,
-    ends_ms: u64,
-) -> Result<bool, Error> {
-    let Call { app, caller, request } = call;
-    let inventory = &app.inventory;
-    let is_linked = inventory.event_details(event).await?.value.desk_ends_ms == from_ms
-        && inventory.has_linked_sale_ends().await?;
-    if is_linked {
-        inventory.set_desk_sale_end(event, ends_ms, caller.user, request.step_key()).await?;
-    }
-    Ok(is_linked)
 }
 
 pub async fn set_times(call: &Call, event: &Event, new: EventTimes) -> Result<Position, Problem> {

@@ -8,7 +8,6 @@ use api_base::ticket_days::move_days;
 use rowlock_client::life::DayMove;
 use rowlock_client::terms::Day;
 use rowlock_client::types::{Event, EventPatch};
-use rowlock_proto::version::ClusterVersion;
 
 use super::code_dates::{self, MovedEnd};
 use super::run_times;
@@ -64,8 +63,7 @@ async fn apply(call: &Call, event: &Event, patch: EventPatch) -> Result<(), Prob
     Ok(())
 }
 
-/// Returns the new date and the moves of the event's days. `None` if the date stays, the event has no days, or the
-/// cluster's version can't move them.
+/// Returns the new date and the moves of the event's days. `None` if the date stays, or the event has no days.
 async fn day_moves(
     app: &App,
     event: &Event,
@@ -75,8 +73,7 @@ async fn day_moves(
     let Some(to_ms) = patch.date_ms.filter(|&ms| ms != spec.date_ms) else { return Ok(None) };
     let capacities = inventory.terms_summary(event.id).await?.value.capacities;
     let days: Vec<Day> = capacities.iter().filter_map(|(it, _)| it.day).collect();
-    let shard = inventory.shard_of(event.id.slot());
-    if days.is_empty() || inventory.cluster_version(shard).await? < ClusterVersion::V2 {
+    if days.is_empty() {
         return Ok(None);
     }
     let new_zone = patch.place.as_ref().map_or(&spec.time_zone, |place| &place.time_zone);

@@ -9,7 +9,7 @@
 //!   same date can take it meanwhile.
 //! - The claimant has moved on or was cancelled: a claim that is not pending only says which event to ask.
 //! - An event is moved while it becomes the first date of a run: a run has that event's id, so it claims the same name.
-//! - An earlier release made the dates, without claims: the search index knows them.
+//! - Stored dates have no claims: the search index knows them.
 
 use api_base::i18n::Language;
 use api_base::problem::Problem;
@@ -22,7 +22,6 @@ use rowlock_facts::attributes::keys::run_time_claim::{ATTEMPT, EVENT, PENDING_UN
 use rowlock_facts::attributes::names::RunTimeClaim;
 use rowlock_facts::attributes::{AttributesOf, Patch};
 use rowlock_proto::ErrorCode;
-use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
 use crate::app::Call;
@@ -49,12 +48,6 @@ pub(super) async fn move_date(
     change: impl Future<Output = Result<(), Problem>>,
 ) -> Result<(), Problem> {
     let app = &call.app;
-    // Version 1 has no runs.
-    if app.inventory.cluster_version(app.inventory.shard_of(event.id.slot())).await?
-        < ClusterVersion::V2
-    {
-        return change.await;
-    }
     let run = app.fresh_attributes(event.id).await?.get(RUN)?.unwrap_or(event.id);
     let old = RunTime { call, run, date_ms: event.spec.date_ms };
     let left = app.fresh_attributes(old.holder()).await?;

@@ -221,9 +221,6 @@ pub async fn update(
         let detail = "must be en or de, or empty to use the language of the venue's country";
         return Err(Problem::field("language", detail));
     }
-    if keep_codes == Some(true) {
-        check_keep_codes(app).await?;
-    }
     if let Some(name) = name {
         check_organisation_name(&name)?;
         let order = OrganisationOrder::Rename(name.clone());
@@ -252,11 +249,6 @@ pub async fn update(
 
 pub async fn keeps_codes(app: &App, id: OrganisationId) -> Result<bool, Problem> {
     Ok(app.fresh_attributes(id).await?.has(KEEP_CODES))
-}
-
-/// Refuses the setting while a shard would refuse the corrections that follow from it.
-async fn check_keep_codes(app: &App) -> Result<(), Problem> {
-    app.require_version_3("keepCodes").await
 }
 
 pub(crate) async fn change(

@@ -1,6 +1,6 @@
 //! Tells a repeat of a request to begin a payment from another request under the same `Idempotency-Key`.
 //!
-//! The libraries of 0.2.0 derive that key from the attempt's number, and send the orders' totals as they have just read
+//! A shop may derive that key from the attempt's number, and send the orders' totals as it has just read
 //! them. So the amount under one key changes when a paid order is refunded in part.
 
 use api_base::problem::Problem;

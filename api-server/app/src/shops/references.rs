@@ -173,7 +173,7 @@ pub async fn look_up(app: &App, shop: Shop, reference: &str) -> Result<Reference
 
     let mut current = current.into_iter();
     let booking = current.next().or_else(|| ended.pop()).ok_or_else(missing)?;
-    // Earlier releases don't know the other dates, and may have passed the reference to another customer.
+    // In stored data, the reference may have passed to another customer while its other dates stayed listed.
     let other_dates = current
         .filter(|order| order.value.user == booking.value.user)
         .map(|order| order.value.id)

@@ -23,7 +23,7 @@ pub const UNKNOWN: &str = "other";
 
 /// The counters of these outcomes start at 0, because Prometheus sees no increase in the first sample of a series.
 const WEBHOOK_OUTCOMES: [&str; 4] = ["taken", "refused", "unanswered", "lost"];
-const PAYMENT_OUTCOMES: [&str; 12] = [
+const PAYMENT_OUTCOMES: [&str; 13] = [
     "paid",
     "declined",
     "action_required",
@@ -36,9 +36,8 @@ const PAYMENT_OUTCOMES: [&str; 12] = [
     "charged_back",
     "restore_refund_recorded",
     "restore_unresolved",
+    "refund_failed",
 ];
-/// This outcome must not start at 0: the alert `RefundFailed` of release 0.2.0 pages as soon as the series exists.
-const REFUND_FAILED: &str = "refund_failed";
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct BuildLabels {
@@ -336,7 +335,7 @@ impl Metrics {
     }
 
     pub fn count_payment(&self, outcome: &'static str) {
-        debug_assert!(PAYMENT_OUTCOMES.contains(&outcome) || outcome == REFUND_FAILED, "{outcome}");
+        debug_assert!(PAYMENT_OUTCOMES.contains(&outcome), "{outcome}");
         self.payments.get_or_create(&OutcomeLabels { outcome }).inc();
     }
 

@@ -127,7 +127,7 @@ pub async fn set_fees(
     let terms = app.inventory.terms_summary(managed.event.id).await?.value;
     let fee = |field: &str, new: &NewFee| {
         let label = parse_label(&format!("{field}.name"), &new.name)?;
-        // A tax that an earlier release stored may refer to the name with its line break.
+        // A stored tax may refer to the name with its line break.
         let is_taxed = terms.taxes.iter().any(|tax| tax.fees.contains(&new.name));
         let name = if is_taxed { new.name.clone() } else { label };
         let currency = &managed.event.spec.currency;

@@ -5,7 +5,7 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 /// PayPal refuses to refund an older payment.
 const REFUND_DAYS_MAX: u16 = 180;
 
-/// The operator's limits. The defaults accept every order that earlier releases did.
+/// The operator's limits.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OrderLimits {
     pub dates_max: Option<u16>,

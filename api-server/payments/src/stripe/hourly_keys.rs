@@ -1,7 +1,7 @@
 //! The idempotency keys of a refund for whose first key Stripe repeats an error. Time is an argument.
 //!
 //! All servers use the same key during one hour of the clock, so the refund is tried at most once in that hour, and is never
-//! paid twice. Earlier releases compute these keys too, so they must not change.
+//! paid twice. Stripe has stored these keys, so they must not change.
 
 use std::time::Duration;
 

@@ -11,8 +11,8 @@
 //!   requested, it is searched for by the key in its metadata.
 //! - Under the same key Stripe repeats an error for a day, without trying again: a refund that was refused is
 //!   requested once an hour under a new key, the same on all servers (`hourly_keys`).
-//! - Stripe refuses a key with other parameters. An intent whose key an earlier release has used is therefore asked for
-//!   with that release's parameters.
+//! - Stripe refuses a key with other parameters. An intent that Stripe has stored without a description is therefore
+//!   asked for without one.
 //! - Stripe allows some 25 calls a second to each endpoint. Background work is paced to stay below that (`traffic`), and
 //!   calls that get 429 are retried with backoff.
 //! - Searching is eventually consistent: each intent names the one before it, and `find_intents` goes back from the
@@ -330,7 +330,7 @@ impl Stripe {
         let (path, key) = ("/v1/payment_intents", Some(new.key.as_str()));
         let result = self.call_with_backoff(CREATE_INTENT, path, Some(described), key, "").await;
         let created: PaymentIntent = match result {
-            // After a restore, an attempt can repeat one that an earlier release began without a description.
+            // After a restore, an attempt can repeat one that Stripe has stored without a description.
             Err(Failed { is_key_reused: true, .. }) => {
                 self.call(CREATE_INTENT, path, Some(form), key, "").await?
             }

@@ -269,8 +269,7 @@ pub(crate) async fn revoke_of_user(
 #[utoipa::path(put, path = "/users/{userId}/api-keys/{keyId}/quota", tag = "accounts", request_body = ApiKeyQuota,
     params(("userId" = String, Path, description = "An id, or the subject of a token")),
     responses((status = 200, description = "The key", body = ApiKeyView),
-        (status = 404, description = "api-key-not-found"),
-        (status = 409, description = "upgrade-not-finalized")))]
+        (status = 404, description = "api-key-not-found")))]
 pub(crate) async fn set_quota(
     call: Call,
     Path((user, id)): Path<(String, String)>,

@@ -182,7 +182,7 @@ pub(crate) struct IssuerAnswer {
     responses((status = 200, description = "Tokens", body = TokenView),
         (status = 401, description = "not-signed-in: the state, the code or the ID token is wrong"),
         (status = 404, description = "not-found: this server has no issuer for sign-in"),
-        (status = 409, description = "email-taken, upgrade-not-finalized"),
+        (status = 409, description = "email-taken"),
         (status = 422, description = "invalid: the issuer gave no email address"),
         (status = 429, description = "rate-limited"),
         (status = 503, description = "unavailable: the issuer does not answer")))]

@@ -18,7 +18,7 @@ endpoints! {
     remove: SignedIn, NoKeys, NoBody, Keyed;
 }
 
-/// A user of an OpenID Connect issuer. One that an earlier release has linked has only its `id`.
+/// A user of an OpenID Connect issuer. One that was stored without its details has only its `id`.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = Identity)]

@@ -64,7 +64,7 @@ impl Input for GraceSeconds {
 #[utoipa::path(post, path = "/events/{eventId}/cancel", tag = "events", request_body = Option<NewCancellation>,
     responses((status = 200, description = "The event", body = EventView),
         (status = 409, description = "cancellation-pending: a grace period of another length is running, until \
-            `cancelsAt`; upgrade-not-finalized: the cluster has no grace periods yet"),
+            `cancelsAt`"),
         (status = 422, description = "invalid, idempotency-key-reused")))]
 pub(crate) async fn cancel(
     call: Call,
@@ -81,8 +81,7 @@ pub(crate) async fn cancel(
 /// cancellation is pending, nothing changes.
 #[utoipa::path(post, path = "/events/{eventId}/uncancel", tag = "events",
     responses((status = 200, description = "The event", body = EventView),
-        (status = 409, description = "cancellation-final: the grace period is over, or there was none; \
-            upgrade-not-finalized: the cluster has no grace periods yet")))]
+        (status = 409, description = "cancellation-final: the grace period is over, or there was none")))]
 pub(crate) async fn uncancel(call: Call, event: Answered<Event>) -> Result<Response, Problem> {
     lifecycle::uncancel(&call, event.value.id).await?;
     event_response(&call.app, event.value.id, StatusCode::OK).await

@@ -117,7 +117,6 @@ pub(crate) async fn list(
 /// dates that failed, and leaves the others as they are.
 #[utoipa::path(post, path = "/events/{eventId}/dates", tag = "events", request_body = NewDates,
     responses((status = 200, description = "A result for each date, in order of time", body = DateResults),
-        (status = 409, description = "upgrade-not-finalized"),
         (status = 422, description = "invalid, idempotency-key-reused")))]
 pub(crate) async fn add(
     call: Call,

@@ -112,8 +112,8 @@ pub(crate) struct EventView {
     /// A cancellation that can still be taken back. Only shown to those who can change the event.
     #[serde(skip_serializing_if = "Option::is_none")]
     pending_cancellation: Option<PendingCancellationView>,
-    /// Longest grace period of a cancellation: 0 until the cluster's upgrade is finalised. Only
-    /// shown to those who can change the event, and not with `maxAge`.
+    /// Longest grace period of a cancellation. Only shown to those who can change the event, and not with
+    /// `maxAge`.
     #[serde(skip_serializing_if = "Option::is_none")]
     max_grace_seconds: Option<u64>,
     /// Only in the answer to a new date or a copy, and only if there are any.

@@ -38,7 +38,7 @@ pub(crate) struct NewPayment {
     #[schema(value_type = f64, minimum = 0)]
     amount: Decimal,
     /// Up to 31 holds for other dates, with the same buyer, organiser and currency. One charge sells all, or none. A
-    /// refusal names the hold in `bookingId`. Needs cluster version 3.
+    /// refusal names the hold in `bookingId`.
     #[serde(default)]
     #[schema(max_items = 31)]
     with_booking_ids: Vec<String>,

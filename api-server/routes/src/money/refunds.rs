@@ -156,7 +156,7 @@ impl NewRefund {
     responses((status = 200, description = "The booking as it is now", body = BookingView),
         (status = 403, description = "not-allowed: `block`, `amount`, `includeUsed` and `tender` are for organisers"),
         (status = 404, description = "booking-not-found: also if it is another customer's"),
-        (status = 409, description = "booking-state-conflict, ticket-redeemed, upgrade-not-finalized; for an amount \
+        (status = 409, description = "booking-state-conflict, ticket-redeemed; for an amount \
             booking-disputed, refund-limit-reached; to customers also not-returnable, \
             return-too-late, ticket-passed-on, ticket-void, booking-disputed, sale-paused, \
             event-state-conflict: the event is cancelled, and everything is refunded anyway"),
@@ -294,8 +294,7 @@ pub(crate) struct RefundSettlement {
     responses((status = 200, description = "The booking as it is now", body = BookingView),
         (status = 404, description = "booking-not-found, refund-not-found"),
         (status = 409, description = "booking-state-conflict: the payment provider pays it, or it was paid already; \
-            booking-disputed: a chargeback stands against other dates of the payment; \
-            upgrade-not-finalized"),
+            booking-disputed: a chargeback stands against other dates of the payment"),
         (status = 422, description = "invalid, idempotency-key-reused")))]
 pub(crate) async fn settle(
     call: Call,

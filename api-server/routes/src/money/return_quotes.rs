@@ -39,7 +39,7 @@ struct QuoteView {
 #[utoipa::path(get, path = "/bookings/{bookingId}/return-quote", tag = "bookings",
     params(("places" = Option<String>, Query, description = "Numbers of places in the booking, with commas; all by default")),
     responses((status = 200, description = "The sum", body = QuoteView),
-        (status = 409, description = "booking-state-conflict, not-returnable, upgrade-not-finalized")))]
+        (status = 409, description = "booking-state-conflict, not-returnable")))]
 pub(crate) async fn get(
     Call { app, .. }: Call,
     booking: Answered<StoredOrder>,

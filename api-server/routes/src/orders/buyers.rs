@@ -89,7 +89,7 @@ impl NewBuyer {
         (status = 403, description = "not-allowed: the booking belongs to a customer with an account, transfers are \
             off, or the caller may not recall tickets"),
         (status = 409, description = "limit-exceeded, held-limit-exceeded, too-many-lapsed-holds: the hold would put \
-            the address over a limit per user; upgrade-not-finalized"),
+            the address over a limit per user"),
         (status = 429, description = "rate-limited")))]
 pub(crate) async fn set(
     call: Call,

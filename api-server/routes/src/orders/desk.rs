@@ -48,7 +48,7 @@ pub(crate) struct DeskBooking {
     access_code: Option<String>,
     /// The buyer. Once the booking is sold, the tickets are sent to the buyer's email address.
     buyer: Option<NewBuyer>,
-    /// If true, the booking pays none of the event's fees, also after an exchange; taxes stay. Needs cluster version 2.
+    /// If true, the booking pays none of the event's fees, also after an exchange; taxes stay.
     without_fees: Option<bool>,
 }
 
@@ -67,8 +67,7 @@ pub(crate) struct DeskBooking {
         (status = 409, description = "seat-taken, not-enough-seats, not-together, event-state-conflict, \
             sale-paused, sale-closed, booking-limit-reached, order-limit-exceeded, ticket-type-limit, ticket-type-expired, \
             single-seat-left, seat-kept, \
-            capacity-reached, quota-kept, channel-full, channel-closed, access-code-used-up, waitlist-first, \
-            upgrade-not-finalized"),
+            capacity-reached, quota-kept, channel-full, channel-closed, access-code-used-up, waitlist-first"),
         (status = 422, description = "seat-unknown, seat-of-another-event, seat-repeated, no-seats, \
             area-unknown, ticket-type-unknown, too-many-seats, idempotency-key-reused")))]
 pub(crate) async fn hold(

@@ -74,7 +74,7 @@ impl NewExchange {
 /// places to give back, which by default are all of them.
 ///
 /// A new place of the same category and ticket type as an old one keeps the price that was paid for it, whatever it
-/// costs now. From cluster version 4, such a place can also keep a ticket type that the event has removed.
+/// costs now. Such a place can also keep a ticket type that the event has removed.
 ///
 /// If the new places of a paid booking cost less, the difference is refunded. For customers the booking's
 /// `refundPolicy` applies, and its fee is charged for each place given back. If the new places cost more, the exchange
@@ -97,8 +97,7 @@ impl NewExchange {
         (status = 409, description = "seat-taken, not-enough-seats, not-together, limit-exceeded, \
             exchange-dearer, exchange-limit-reached, booking-expired, booking-state-conflict, \
             booking-disputed, payment-in-progress, ticket-redeemed, ticket-void, ticket-passed-on, \
-            ticket-type-limit, ticket-type-expired, capacity-reached, not-returnable, return-too-late, sale-paused, sale-closed, \
-            upgrade-not-finalized"),
+            ticket-type-limit, ticket-type-expired, capacity-reached, not-returnable, return-too-late, sale-paused, sale-closed"),
         (status = 422, description = "seat-unknown, seat-of-another-event, seat-repeated, no-seats, \
             area-unknown, place-unknown, ticket-type-unknown, too-many-seats, amount-mismatch, invalid, \
             idempotency-key-reused")))]

@@ -165,7 +165,7 @@ impl OrderImportResult {
     responses((status = 200, description = "What was imported; of a dry run, also its problems", body = OrderImportResult),
         (status = 403, description = "not-allowed: needs the role organiser, or manager in the event's organisation"),
         (status = 409, description = "import-incomplete (with the fields of the result): places were taken meanwhile, \
-            or time ran out; event-state-conflict, upgrade-not-finalized"),
+            or time ran out; event-state-conflict"),
         (status = 413, description = "too-large"),
         (status = 422, description = "invalid (with the fields of the result, if lines have problems; with headers, if the columns are not understood), \
             idempotency-key-reused")))]

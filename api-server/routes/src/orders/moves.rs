@@ -42,7 +42,7 @@ pub(crate) struct NewMove {
     #[serde(default)]
     refund_separately: bool,
     /// If true, the old booking's payment pays for the new one, whose refunds then go back the same way. `tender` pays only
-    /// a shortfall. A surplus is refunded the way it was paid, unless `tender` is given. Needs cluster version 3.
+    /// a shortfall. A surplus is refunded the way it was paid, unless `tender` is given.
     #[serde(default)]
     carry_payment: bool,
     /// If true, nothing is changed. The answer has the amounts.
@@ -94,16 +94,16 @@ struct MoveView {
 /// can move a booking unless money or places go back; that needs the permission to refund.
 ///
 /// Apply the booking's promotion code to the hold first, if the other date accepts it. A discount for the whole order counts
-/// once: the move takes its code off the hold if other tickets use it too. From cluster version 4, a hold without the code
+/// once: the move takes its code off the hold if other tickets use it too. A hold without the code
 /// gets the old places' discount as `priceReduction`, unless the dry run reports `discountLost`.
 ///
-/// If the outcome is unknown, repeat the request, with or without a key: it never sells or refunds twice. From cluster
-/// version 3 on, any server finishes an interrupted move by itself.
+/// If the outcome is unknown, repeat the request, with or without a key: it never sells or refunds twice. Any server
+/// finishes an interrupted move by itself.
 #[utoipa::path(post, path = "/bookings/{bookingId}/move", tag = "bookings", request_body = NewMove,
     responses((status = 200, description = "The amounts of the move", body = MoveView),
         (status = 403, description = "not-allowed: for those who sell for both events"),
         (status = 409, description = "booking-expired, booking-state-conflict, booking-disputed, ticket-redeemed, \
-            ticket-void, ticket-passed-on, sale-closed, upgrade-not-finalized"),
+            ticket-void, ticket-passed-on, sale-closed"),
         (status = 422, description = "invalid, place-unknown, idempotency-key-reused")))]
 pub(crate) async fn move_booking(
     call: Call,

@@ -92,7 +92,7 @@ pub(crate) async fn get(call: Call<()>, Path(id): Path<String>) -> Result<Respon
 #[utoipa::path(patch, path = "/organisations/{organisationId}/brand", tag = "organisations", request_body = Change,
     responses((status = 200, description = "The brand", body = BrandView),
         (status = 403, description = "not-allowed: for owners; a new host is for administrators"),
-        (status = 409, description = "already-exists: the slug or host is taken; upgrade-not-finalized")))]
+        (status = 409, description = "already-exists: the slug or host is taken")))]
 pub(crate) async fn update(
     call: Call,
     found: ManagedOrganisation,
@@ -109,7 +109,6 @@ pub(crate) async fn update(
         (PictureFile = "application/octet-stream"))),
     responses((status = 200, description = "The brand", body = BrandView),
         (status = 403, description = "not-allowed: for owners, on a server that has a place for pictures"),
-        (status = 409, description = "upgrade-not-finalized"),
         (status = 413, description = "too-large: more than 16 MiB or 40 megapixels"),
         (status = 415, description = "unsupported-media-type: not JPEG, PNG or WebP"),
         (status = 422, description = "invalid: the picture is damaged"),
@@ -130,8 +129,7 @@ pub(crate) async fn put_logo(
 
 /// Remove the logo.
 #[utoipa::path(delete, path = "/organisations/{organisationId}/logo", tag = "organisations",
-    responses((status = 200, description = "The brand", body = BrandView),
-        (status = 409, description = "upgrade-not-finalized")))]
+    responses((status = 200, description = "The brand", body = BrandView)))]
 pub(crate) async fn delete_logo(
     call: Call,
     found: ManagedOrganisation,

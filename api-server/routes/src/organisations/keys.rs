@@ -129,8 +129,7 @@ struct ApiKeyPolicyView {
 #[utoipa::path(put, path = "/organisations/{organisationId}/api-key-policy", tag = "organisations",
     request_body = NewApiKeyPolicy,
     responses((status = 200, description = "The policy", body = ApiKeyPolicyView),
-        (status = 403, description = "not-allowed: for owners; or the password is missing or wrong"),
-        (status = 409, description = "upgrade-not-finalized")))]
+        (status = 403, description = "not-allowed: for owners; or the password is missing or wrong")))]
 pub(crate) async fn set_policy(
     call: Call,
     found: ManagedOrganisation,
@@ -160,8 +159,7 @@ pub(crate) async fn revoke(
 #[utoipa::path(put, path = "/organisations/{organisationId}/api-keys/{keyId}/quota", tag = "organisations",
     request_body = ApiKeyQuota,
     responses((status = 200, description = "The key", body = ApiKeyView),
-        (status = 404, description = "organisation-not-found, api-key-not-found"),
-        (status = 409, description = "upgrade-not-finalized")))]
+        (status = 404, description = "organisation-not-found, api-key-not-found")))]
 pub(crate) async fn set_quota(
     call: Call,
     found: ManagedOrganisation,

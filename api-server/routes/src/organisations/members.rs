@@ -245,8 +245,7 @@ pub(crate) async fn get(call: Call, found: Answered<Organisation>) -> Result<Res
 /// already issued don't change.
 #[utoipa::path(patch, path = "/organisations/{organisationId}", tag = "organisations",
     request_body = OrganisationPatch,
-    responses((status = 200, description = "The organisation", body = OrganisationView),
-        (status = 409, description = "upgrade-not-finalized")))]
+    responses((status = 200, description = "The organisation", body = OrganisationView)))]
 pub(crate) async fn update(
     call: Call,
     found: ManagedOrganisation,

@@ -149,11 +149,11 @@ impl SeasonView {
 /// Create a season.
 ///
 /// A season sells the same places on all its dates for one price, which is divided evenly among them. The caller must
-/// manage every date. Needs cluster version 3.
+/// manage every date.
 #[utoipa::path(post, path = "/seasons", tag = "events", request_body = NewSeason,
     responses((status = 201, description = "The season", body = SeasonView),
         (status = 404, description = "event-not-found"),
-        (status = 409, description = "already-exists, channel-closed, seat-taken, terms-full, upgrade-not-finalized"),
+        (status = 409, description = "already-exists, channel-closed, seat-taken, terms-full"),
         (status = 422, description = "invalid, idempotency-key-reused")))]
 pub(crate) async fn create(call: Call, body: Json<NewSeason>) -> Result<Response, Problem> {
     let Answered { value: season, at } = Box::pin(setup::create(&call, body.value)).await?;

@@ -80,7 +80,7 @@ pub(crate) async fn read_table(
 #[utoipa::path(post, path = "/seasons/{seasonId}/renewals", tag = "bookings", request_body = NewRenewals,
     params(("dryRun" = Option<bool>, Query, description = "true: only check the subscribers and their seats")),
     responses((status = 200, description = "The outcome of the batch", body = RenewalResults),
-        (status = 409, description = "sale-closed, channel-closed, seat-taken, event-state-conflict, upgrade-not-finalized"),
+        (status = 409, description = "sale-closed, channel-closed, seat-taken, event-state-conflict"),
         (status = 422, description = "invalid, seat-unknown, idempotency-key-reused")))]
 pub(crate) async fn offer(
     call: Call,
@@ -96,10 +96,10 @@ pub(crate) async fn offer(
 /// Extend the open renewals.
 ///
 /// Moves the deadline of up to 500 renewals, and that of the season. Repeat it with `nextCursor` until the answer has none.
-/// Each subscriber whose deadline moves is emailed. Needs cluster version 4.
+/// Each subscriber whose deadline moves is emailed.
 #[utoipa::path(patch, path = "/seasons/{seasonId}/renewals", tag = "bookings", request_body = RenewalExtension,
     responses((status = 200, description = "The outcome of the page", body = ExtendedRenewals),
-        (status = 409, description = "booking-expired, channel-closed, upgrade-not-finalized"),
+        (status = 409, description = "booking-expired, channel-closed"),
         (status = 422, description = "invalid")))]
 pub(crate) async fn extend(
     call: Call,

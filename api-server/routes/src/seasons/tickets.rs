@@ -274,13 +274,13 @@ pub(crate) async fn release(call: Call, access: OrderAccess) -> Result<Response,
 /// Change a renewal.
 ///
 /// Changes all dates of an open renewal, which keeps its id and its link. The subscriber may drop places, or choose other
-/// free ones. If staff change it, the subscriber is emailed. Needs cluster version 4.
+/// free ones. If staff change it, the subscriber is emailed.
 #[utoipa::path(patch, path = "/bookings/{bookingId}/renewal", tag = "bookings", request_body = RenewalChange,
     responses((status = 200, description = "The renewal as it is now", body = TicketView),
         (status = 403, description = "not-allowed"),
         (status = 404, description = "booking-not-found, season-not-found"),
         (status = 409, description = "seat-taken, seat-kept, quota-kept, not-enough-seats, capacity-reached, sale-closed, \
-            ticket-type-limit, waitlist-first, booking-expired, booking-state-conflict, payment-in-progress, upgrade-not-finalized"),
+            ticket-type-limit, waitlist-first, booking-expired, booking-state-conflict, payment-in-progress"),
         (status = 422, description = "invalid, seat-unknown, no-seats, too-many-seats, ticket-type-unknown")))]
 pub(crate) async fn change_renewal(
     call: Call,

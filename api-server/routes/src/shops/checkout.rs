@@ -401,7 +401,7 @@ async fn last_step(call: &Call, end: End) -> Result<CheckoutStep, Problem> {
     responses((status = 200, description = "The next call, or the outcome", body = CheckoutStep),
         (status = 404, description = "booking-not-found; payment-not-found: the payment is unknown, or another booking's"),
         (status = 409, description = "payment-in-progress: another provider's payment is open, or one for other bookings; \
-            booking-expired, booking-state-conflict, sale-paused, sale-closed, limit-exceeded, upgrade-not-finalized"),
+            booking-expired, booking-state-conflict, sale-paused, sale-closed, limit-exceeded"),
         (status = 422, description = "invalid, amount-mismatch, idempotency-key-reused")))]
 pub(crate) async fn advance(
     call: Call,

@@ -212,7 +212,7 @@ impl NewHold {
             not-together, sale-not-open, sale-paused, sale-closed, booking-limit-reached, limit-exceeded, \
             order-limit-exceeded, held-limit-exceeded, too-many-lapsed-holds, ticket-type-limit, ticket-type-expired, \
             capacity-reached, single-seat-left, seat-kept, quota-kept, channel-full, channel-closed, access-code-used-up, \
-            waitlist-first, upgrade-not-finalized"),
+            waitlist-first"),
         (status = 422, description = "invalid, seat-unknown, seat-of-another-event, seat-repeated, no-seats, \
             area-unknown, ticket-type-unknown, too-many-seats, idempotency-key-reused")))]
 pub(crate) async fn create(

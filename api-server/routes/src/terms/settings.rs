@@ -51,7 +51,7 @@ pub(crate) struct LimitsView {
     /// Refuses holds that leave a single seat between others, where that can be avoided.
     #[serde(default)]
     no_single_seats: bool,
-    /// Refuses guests. The desk still sells to anybody. Needs a finalised upgrade, like `verifiedOnly`.
+    /// Refuses guests. The desk still sells to anybody.
     #[serde(default)]
     accounts_only: bool,
     /// Refuses guests, and users who have not confirmed their email address. It also applies to the waiting room and the
@@ -78,7 +78,7 @@ impl LimitsView {
 /// Replaces all limits, so an omitted limit is removed. Existing holds are not affected.
 #[utoipa::path(put, path = "/events/{eventId}/limits", tag = "terms", request_body = LimitsView,
     responses((status = 200, description = "The limits", body = LimitsView),
-        (status = 409, description = "event-state-conflict, upgrade-not-finalized")))]
+        (status = 409, description = "event-state-conflict")))]
 pub(crate) async fn set_limits(
     call: Call,
     managed: ManagedEvent,
@@ -114,7 +114,7 @@ pub(crate) struct FeesView {
 /// Replaces all fees for new bookings. Existing bookings keep their fees. A fee that a tax refers to can't be removed.
 #[utoipa::path(put, path = "/events/{eventId}/fees", tag = "terms", request_body = NewFees,
     responses((status = 200, description = "The fees", body = FeesView),
-        (status = 409, description = "event-state-conflict, terms-full, upgrade-not-finalized")))]
+        (status = 409, description = "event-state-conflict, terms-full")))]
 pub(crate) async fn set_fees(
     call: Call,
     managed: ManagedEvent,

@@ -82,7 +82,7 @@ pub(crate) struct TaxesView {
 /// in `warnings`. If any tax of the request has the field `additional`, it is refused instead.
 #[utoipa::path(put, path = "/events/{eventId}/taxes", tag = "terms", request_body = NewTaxes,
     responses((status = 200, description = "The taxes", body = TaxesView),
-        (status = 409, description = "event-state-conflict, terms-full, upgrade-not-finalized")))]
+        (status = 409, description = "event-state-conflict, terms-full")))]
 pub(crate) async fn set(
     call: Call,
     managed: ManagedEvent,

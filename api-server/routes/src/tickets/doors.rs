@@ -85,8 +85,8 @@ pub(crate) struct ExitScan {
     door: String,
     /// The event of this door. A ticket for another event is refused.
     event_id: Option<String>,
-    /// Time of the scan by the door's own clock, if it was made offline. It then can't end a later day's admission, nor,
-    /// from cluster version 4, one that began at another door in a later second.
+    /// Time of the scan by the door's own clock, if it was made offline. It then can't end a later day's admission, nor
+    /// one that began at another door in a later second.
     scanned_at: Option<String>,
 }
 
@@ -137,8 +137,6 @@ pub(crate) async fn redeem(call: Call<Unchecked>, body: Json<Scan>) -> Result<Re
 ///
 /// The ticket becomes valid for another admission, and no longer counts as `inside`. It still counts as `admitted`, and
 /// stays used for returns, refunds, exchanges and transfers. To undo a mistaken scan, use `unredeem` instead.
-///
-/// Under cluster version 1, leaving is recorded as an undone scan.
 #[utoipa::path(post, path = "/tickets/leave", tag = "tickets", request_body = ExitScan,
     responses((status = 200, description = "The ticket is valid for re-entry", body = AdmissionView),
         (status = 404, description = "ticket-not-found, booking-not-found, event-not-found"),

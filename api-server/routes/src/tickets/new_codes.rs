@@ -27,12 +27,11 @@ endpoints! {
 /// gets a new one in the response. The old token can only repeat this request, with an `Idempotency-Key` of at least 16
 /// characters.
 ///
-/// For an open renewal, it replaces the link and emails the offer again. That needs cluster version 4, and the old token
-/// can't repeat it.
+/// For an open renewal, it replaces the link and emails the offer again. The old token can't repeat it.
 #[utoipa::path(post, path = "/bookings/{bookingId}/new-codes", tag = "tickets",
     params(("atDesk" = Option<bool>, Query, description = "For sellers: act on the buyer's tickets, even if the caller holds other tickets of the booking")),
     responses((status = 200, description = "The booking with its tickets", body = BookingView),
-        (status = 409, description = "booking-state-conflict: the caller has no ticket of it whose code can be replaced; upgrade-not-finalized"),
+        (status = 409, description = "booking-state-conflict: the caller has no ticket of it whose code can be replaced"),
         (status = 429, description = "rate-limited")))]
 pub(crate) async fn create(
     call: Call,

@@ -115,8 +115,7 @@ pub(crate) async fn get_rule(
 /// It is allowed by default. The rule also covers tickets that are sold already. Tickets that were sent stay with
 /// their holders, and can still be taken back.
 #[utoipa::path(put, path = "/events/{eventId}/transfers", tag = "terms", request_body = TransferRule,
-    responses((status = 200, description = "The rule", body = TransferRule),
-        (status = 409, description = "upgrade-not-finalized")))]
+    responses((status = 200, description = "The rule", body = TransferRule)))]
 pub(crate) async fn set_rule(
     call: Call,
     event: Answered<Event>,

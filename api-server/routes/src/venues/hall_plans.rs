@@ -126,13 +126,12 @@ impl HallChangeView {
 /// with a plan of their own stay as they are. If one event would be refused, none changes, and `conflictingEventId` names it.
 ///
 /// One request changes up to 20 events, or fewer if the plan has over 25,000 seats, and the venue after the last. Repeat it
-/// until `remaining` is 0. A repeat also finishes a change that was interrupted. Needs cluster version 3 if there are coming
-/// events.
+/// until `remaining` is 0. A repeat also finishes a change that was interrupted.
 #[utoipa::path(put, path = "/venues/{venueId}/seat-map", tag = "venues", request_body = EditedPlan,
     params(("dryRun" = Option<bool>, Query, description = "true: only report what would change, and what prevents it")),
     responses((status = 200, description = "The progress, or with `dryRun` the preview", body = HallChangeView),
         (status = 409, description = "seat-taken, prices-in-use, capacity-in-use, quota-kept, seat-map-changed, \
-            event-state-conflict, cancellation-pending, upgrade-not-finalized"),
+            event-state-conflict, cancellation-pending"),
         (status = 422, description = "invalid, seat-map-invalid")))]
 pub(crate) async fn change(
     call: Call,

@@ -168,13 +168,13 @@ impl PreviewView {
 /// Change the seating plan of an event.
 ///
 /// Seats are matched by section, row and number, and keep their ids. Sold tickets keep their codes and prices, and the
-/// holders of renamed seats get an email. The venue and its other events stay as they are. Needs cluster version 3.
+/// holders of renamed seats get an email. The venue and its other events stay as they are.
 #[utoipa::path(put, path = "/events/{eventId}/seat-map", tag = "events", request_body = EditedPlan,
     params(("dryRun" = Option<bool>, Query, description = "true: only report what would change, and what prevents it")),
     responses((status = 204, description = "The plan has changed"),
         (status = 200, description = "With `dryRun`: what would change", body = PreviewView),
         (status = 409, description = "seat-taken, prices-in-use, capacity-in-use, quota-kept, seat-map-changed, \
-            event-state-conflict, cancellation-pending, upgrade-not-finalized"),
+            event-state-conflict, cancellation-pending"),
         (status = 422, description = "invalid, seat-map-invalid")))]
 pub(crate) async fn change(
     call: Call,

@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 
 use crate::schema::values;
 
-/// The user who created it. Only in an organisation's lists, for what was created from cluster version 3 on.
+/// The user who created it. Only in an organisation's lists, and missing if no author was stored.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = Author)]

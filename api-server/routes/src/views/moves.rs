@@ -13,7 +13,7 @@ pub(crate) struct MovedView {
     booking_id: String,
     booking_reference: String,
     event_id: String,
-    /// The moved places, by their number in the old booking. Empty for moves before cluster version 3.
+    /// The moved places, by their number in the old booking. Empty if the move was stored without them.
     places: Vec<u32>,
     /// The part of the old booking's payment that now pays for the new one. 0 without `carryPayment`.
     #[schema(value_type = f64)]
@@ -33,8 +33,8 @@ impl MovedView {
 }
 
 /// The cause of a refund. PLACES and AMOUNT are the organiser's refunds, and RETURN is the customer's. MOVE is the value
-/// of places that went to another date, and MOVE_SURPLUS the part of a carried payment that was left over. Refunds before
-/// cluster version 3 may be OTHER. Later releases add kinds.
+/// of places that went to another date, and MOVE_SURPLUS the part of a carried payment that was left over. A refund that
+/// was stored without its kind may be OTHER. Later releases add kinds.
 #[derive(Clone, Copy, Serialize, ToSchema)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 #[schema(as = RefundKind)]

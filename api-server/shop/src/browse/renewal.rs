@@ -162,7 +162,7 @@ fn explain(problem: &Problem) -> Notice {
         ErrorCode::NotAllowed if !problem.extra("soldBy").contains("api") => {
             t!("For more seats than you were offered, ask the box office.")
         }
-        ErrorCode::NotAllowed | ErrorCode::UpgradeNotFinalized | ErrorCode::SalePaused => {
+        ErrorCode::NotAllowed | ErrorCode::SalePaused => {
             t!("Your seats can't be changed online. Ask the box office before you renew.")
         }
         _ => return feedback::of_change(problem),

@@ -23,7 +23,7 @@ impl Shown {
         Self(format_nonce(digest.first_chunk().copied().unwrap_or_default()))
     }
 
-    /// Returns true if the form's page showed other facts. Pages of earlier releases don't say what they showed.
+    /// Returns true if the form's page showed other facts. A form without a digest is bound to nothing.
     pub(crate) fn differs_from(&self, form: &SubmittedForm) -> bool {
         form.find(FIELD).is_some() && !form.get_all(FIELD).contains(&self.0)
     }

@@ -8,7 +8,7 @@ use axum::response::Response;
 use rowlock_proto::ErrorCode;
 
 use crate::checkout::cart::Cart;
-use crate::checkout::{buyer, shown, ticket_types};
+use crate::checkout::{shown, ticket_types};
 use crate::layout::feedback::Part;
 use crate::orders::extractors::BookingForm;
 use crate::selection::reservation::has_lapsed;
@@ -26,17 +26,6 @@ pub(crate) async fn set_ticket_types(app: App, order: BookingForm) -> Response {
         return order.show(Flash::success(""));
     }
     order.respond(Part::Tickets, set)
-}
-
-/// Stores the buyer's details without paying.
-pub(crate) async fn set_buyer(app: App, order: BookingForm) -> Response {
-    let BookingForm { booking, caller, form_data, .. } = &order;
-    let saved = buyer::save(&app, caller, booking, form_data).await;
-    let Ok(changed) = &saved else { return order.respond(Part::Buyer, saved) };
-    let booking = changed.as_ref().map_or(booking, |it| &it.value);
-    let mut response = redirect(&order.path());
-    buyer::store_token(&app, (&form_data.visitor, caller), booking, &mut response);
-    response
 }
 
 pub(crate) async fn release(app: App, order: BookingForm) -> Response {

@@ -3,7 +3,7 @@
 //! The code handles these failures:
 //! - The order has changed since the page was shown: the form carries a digest of its places, prices and date, and stops
 //!   on any difference. Places and buyer are compared again once the payment has begun, when no form can change them.
-//!   A free order has no such step, so the command that confirms it compares them, from cluster version 3 on.
+//!   A free order has no such step, so the command that confirms it compares them.
 //! - The form's own ticket types change the total: it carries the total that it showed, and no other is charged.
 //! - A code was typed or seats were ticked, but their button was not pressed: the total lacks them, so the page asks.
 //! - Another tab has paid: the buyer gets to the tickets. If that tab is still paying, for another address, this stops.

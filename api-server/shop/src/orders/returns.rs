@@ -17,7 +17,6 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use maud::{Markup, html};
 use rowlock_client::types::Booking;
-use rowlock_proto::ErrorCode;
 
 use crate::layout::order_summary::place_label;
 use crate::layout::template::{self, Notice};
@@ -114,12 +113,7 @@ async fn question_page(
     booking: &Booking,
     numbers: &[u32],
 ) -> Result<Response, Problem> {
-    let sum = match quote(app, booking, numbers).await {
-        Ok(sum) => Some(sum.value),
-        // During an upgrade, the refund rule stands in for the sum.
-        Err(problem) if problem.code() == ErrorCode::UpgradeNotFinalized => None,
-        Err(problem) => return Err(problem),
-    };
+    let sum = quote(app, booking, numbers).await?.value;
     let event = app.cached_event(booking.event).await?;
     let layout = find::layout_for(app, booking).await?;
     let amount = |minor: u64| money::display(minor, &booking.currency);
@@ -135,26 +129,21 @@ async fn question_page(
                 p { (place_label(&layout, place.kind)) }
             }
         }
-        @match sum {
-            Some(sum) => {
-                div.stack.tight {
-                    p.refund-sum { (t!("You get {0} back.", amount(sum.amount))) }
-                    @if sum.fee != 0 {
-                        p.soft { (t!("That is {0}, minus a return fee of {1}.", amount(sum.amount + sum.fee), amount(sum.fee))) }
-                    }
-                }
+        div.stack.tight {
+            p.refund-sum { (t!("You get {0} back.", amount(sum.amount))) }
+            @if sum.fee != 0 {
+                p.soft { (t!("That is {0}, minus a return fee of {1}.", amount(sum.amount + sum.fee), amount(sum.fee))) }
             }
-            None => { p { (refund_rule::text(booking, &event)) } }
         }
         p {
-            @if sum.is_none_or(|sum| sum.amount != 0) { (t!("The money goes back the way you paid.")) " " }
+            @if sum.amount != 0 { (t!("The money goes back the way you paid.")) " " }
             (t!("Returned tickets stop working, and this can't be undone."))
         }
         form.stack.tight method="post" action={ "/bookings/" (booking.id) "/return" } {
             (template::form_token_field(visitor))
             (template::nonce_field())
             @for number in numbers { input type="hidden" name="place" value=(number); }
-            @if let Some(sum) = sum { input type="hidden" name="amount" value=(sum.amount); }
+            input type="hidden" name="amount" value=(sum.amount);
             button.main type="submit" { (button) }
             (keep_link(booking))
         }

@@ -6,7 +6,7 @@
 //! - The form is sent twice, or the outcome is unknown: exchanging a hold for the same places again changes nothing.
 //! - The hold has expired or was cancelled: a new hold is made, and `carry_over` gives it the code and the buyer.
 //! - The hold is paid: it is no reservation, and a new hold is made. If it is paid between the read and the exchange,
-//!   the cluster refuses the exchange. Before version 3, it applies its rules for paid bookings instead.
+//!   the cluster refuses the exchange.
 //! - The hold can't be exchanged, because it is in payment, lacks the access code or was changed too often: a new hold
 //!   is made, and then the old one is released. If both have a seat in common, the old one is released first.
 //! - The cookie names somebody else's hold: it is ignored, since only a token or a session proves ownership.

@@ -35,9 +35,8 @@ async function cancel(event, graceSeconds) {
 
 export const cancelButton = (event, reload) =>
   doing(t("Cancel the event"), async () => {
-    // The page may have been open since before the cluster's upgrade was finalised.
-    const [lines, { maxGraceSeconds = 0 }] = await Promise.all([consequences(event), api.get(`/events/${event.id}`)]);
-    const grace = select({}, GRACE_PERIODS.filter(([seconds]) => seconds <= maxGraceSeconds));
+    const lines = await consequences(event);
+    const grace = select({}, GRACE_PERIODS);
     const effect = el("p", { "aria-live": "polite" });
     const explain = () => {
       const isFinal = Number(grace.value) === 0;
@@ -46,7 +45,7 @@ export const cancelButton = (event, reload) =>
     };
     grace.addEventListener("change", explain);
     explain();
-    const choice = maxGraceSeconds > 0 ? [field(t("Time to take it back"), { as: grace }), effect] : [effect, el("p.small.soft", t("There is no grace period yet, because the operator has not finalised the upgrade."))];
+    const choice = [field(t("Time to take it back"), { as: grace }), effect];
     const sure = await ask(t("Cancel “{0}”?", event.name), [when(event.date, event.timeZone), ...(event.runId ? [t("The other dates stay as they are.")] : []), ...lines, ...choice], { action: t("Cancel the event and refund"), danger: true, keep: t("Keep the event") });
     if (!sure) return;
     await cancel(event, Number(grace.value));

@@ -7,7 +7,6 @@ import { count, money, sum } from "../shared/format.js";
 import { hall as read } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { doing, field, form, say } from "../shared/ui.js";
-import { sendRounded } from "./cash.js";
 import { chooser } from "./chooser.js";
 import { offerKeptSeats } from "./kept-seats.js";
 import { placesOf } from "./parts.js";
@@ -93,7 +92,7 @@ function confirmation(booking, request, { fewer, mayPay, offer }) {
 
     const exchange = (more) => api.post(`/bookings/${bookingId}/exchange`, { ...request, ...more });
     const pay = (paid) => exchange({ paid: { tender, amount: paid, reference: reference || t("desk, change of seats") } });
-    const done = await (quote.toPay > 0 ? sendRounded(pay, inTender(quote.toPay, tender, quote, currency), quote.toPay) : exchange());
+    const done = await (quote.toPay > 0 ? pay(inTender(quote.toPay, tender, quote, currency)) : exchange());
     await payOut(now, done, tender);
 
     say(booking.buyer?.email ? t("Changed. The old tickets stop working; the new ones go to {0}.", booking.buyer.email) : t("Changed. The old tickets stop working; the new ones are in the order."));

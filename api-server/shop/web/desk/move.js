@@ -14,7 +14,7 @@ import { purchaseOf } from "./purchase.js";
 
 const pendingName = ({ bookingId }) => `rowlock.move.${bookingId}`;
 
-/** Sends a move. It is remembered until the server has answered, since servers finish a move by themselves only from cluster version 3 on. */
+/** Sends a move. It is remembered until the server has answered, so that one with an unknown outcome can be repeated. */
 async function send(booking, body) {
   localStorage.setItem(pendingName(booking), JSON.stringify(body));
   try {
@@ -159,12 +159,10 @@ async function settle(booking, body, { mayRefund, cancel }) {
     field(t("Receipt number"), { name: "reference", optional: true, maxlength: 200 }),
   );
   const ask = (request) => api.post(`/bookings/${booking.bookingId}/move`, { ...request, reference: undefined, dryRun: true });
-  const carried = await ask({ ...body, carryPayment: true }).catch((problem) => {
-    if (problem.code !== "upgrade-not-finalized") throw problem;
-  });
+  const carried = await ask({ ...body, carryPayment: true });
   const request = () => {
     const { tender, reference, separately } = Object.fromEntries(new FormData(it));
-    return { ...body, refundSeparately: Boolean(separately), ...(carried && !separately && { carryPayment: true }), ...(!payment.hidden && { tender, reference: reference.trim() || undefined }) };
+    return { ...body, refundSeparately: Boolean(separately), ...(!separately && { carryPayment: true }), ...(!payment.hidden && { tender, reference: reference.trim() || undefined }) };
   };
   async function quote() {
     // The surplus of an online payment goes back to the card.

@@ -8,7 +8,6 @@ import { t } from "../shared/texts.js";
 import { field, form, say, select } from "../shared/ui.js";
 import { ownerField } from "./owner.js";
 import { posterField } from "./poster.js";
-import { orBeforeUpgrade } from "./upgrade.js";
 
 const KINDS = [t("Concert"), t("Theatre"), t("Comedy"), t("Musical"), t("Opera"), t("Dance"), t("Festival"), t("Sport"), t("Family"), t("Film"), t("Talk"), t("Party")];
 const CURRENCY = "rowlock.currency";
@@ -70,7 +69,7 @@ export default async function newEvent({ me, query }) {
         localStorage.setItem(CATEGORY, values.category);
         localStorage.setItem(CURRENCY, values.currency);
         const fee = Number(values.fee);
-        const isCharged = fee === 0 || (await putFees(event.id, [{ name: t("Booking fee"), perPlace: fee, waivedIfFree: true }]).then(() => true, () => false));
+        const isCharged = fee === 0 || (await api.put(`/events/${event.id}/fees`, { fees: [{ name: t("Booking fee"), perPlace: fee, waivedIfFree: true }] }).then(() => true, () => false));
         say(isCharged ? t("Saved. Look it over, then publish it.") : t("Saved, but without the booking fee: add it under Prices."));
         location.hash = `#/events/${event.id}`;
       },
@@ -114,10 +113,4 @@ function asked({ name, category, description, venueId, organisationId, date, ope
     imageUrl: imageUrl || undefined,
     prices: Object.fromEntries(prices.map(([key, value]) => [key.slice("prices.".length), Number(value)])),
   };
-}
-
-/** Sets the fees of an event. Returns false if the cluster can't spare free tickets yet, so that they pay too. */
-export function putFees(id, fees, original) {
-  const put = (all, isWhole) => api.put(`/events/${id}/fees`, { fees: all, original }).then(() => isWhole);
-  return orBeforeUpgrade(() => put(fees, true), () => put(fees.map((fee) => ({ ...fee, waivedIfFree: undefined })), false));
 }

@@ -11,7 +11,6 @@ import { field, form, say, select } from "../shared/ui.js";
 import { changesForAllDates } from "./all-dates.js";
 import { saveEdit } from "./edits.js";
 import { listCard } from "./list-card.js";
-import { putFees } from "./new-event.js";
 import { eventHead } from "./parts.js";
 import { priceTable } from "./price-table.js";
 
@@ -65,7 +64,7 @@ export default async function prices({ event: id, me }) {
       done.add(part);
     }
     await run.apply([...done].map(({ name }) => name));
-    say((done.has(fee) && fee.warning) || t("Saved. It applies to new orders."));
+    say(t("Saved. It applies to new orders."));
     done.clear();
   }
   const afterSale = el("section.card.stack", el("h2", t("After the sale")), back.element, friends.element);
@@ -96,7 +95,7 @@ function explain(problem, part, value, done) {
 function fees({ id, currency }, terms) {
   const items = terms.fees.map((fee) => ({ name: fee.name, kind: sumOf(fee)[0], value: sumOf(fee)[1], categories: fee.categories, waivedIfFree: fee.waivedIfFree ?? false }));
   const list = { name: "fees", title: t("Fees") };
-  const part = {
+  return {
     ...list,
     ...listCard({
       ...list,
@@ -114,11 +113,7 @@ function fees({ id, currency }, terms) {
     }),
     value: () => ({ fees: items.map(({ name, kind, value, categories, waivedIfFree }) => ({ name, [kind]: Number(value), categories, waivedIfFree })) }),
     path: `/events/${id}/fees`,
-    async send(_path, { fees, original }) {
-      part.warning = !(await putFees(id, fees, original)) && t("Saved, but free tickets pay the fees too until the server's upgrade is finalised.");
-    },
   };
-  return part;
 }
 
 /** Limits of tickets that some types share. Each type is a check box, even if it is no longer on sale. */

@@ -10,7 +10,6 @@ import { placesOf, reload } from "./parts.js";
 import { hasLinks, onlyThisDate } from "./purchase.js";
 import { payersText, quoteRefund, refundParts } from "./quote.js";
 import { isUsed } from "./ticket-states.js";
-import { orBeforeUpgrade } from "./upgrade.js";
 import { personName } from "./who.js";
 
 const TENDERS = [["cash", t("In cash")], ["card", t("By card terminal")], ["invoice", t("By bank transfer")]];
@@ -25,12 +24,8 @@ export function tenderField(booking, { isOwedByDesk = false } = {}) {
   return field(t("How is it refunded?"), { as: select({ name: "tender" }, [first, ...TENDERS], sold === "invoice" ? "" : sold), hint: t("What you refund yourself counts in your shift.") });
 }
 
-/** Sends a request with a tender. Before an upgrade is finalised, only the tender of the sale can be recorded. */
-const postWithTender = (booking, path, body, tender) => {
-  const post = (more) => api.post(`/bookings/${booking.bookingId}/${path}`, { ...body, ...more });
-  if (!tender) return post();
-  return tender === saleTender(booking) ? orBeforeUpgrade(() => post({ tender }), post) : post({ tender });
-};
+/** Sends a request, with the tender if one was chosen. */
+const postWithTender = ({ bookingId }, path, body, tender) => api.post(`/bookings/${bookingId}/${path}`, { ...body, tender: tender || undefined });
 
 /** Records that the desk has paid a refund. */
 export const settleRefund = (booking, refund, tender, reference) =>

@@ -7,13 +7,12 @@ import { categories, hall as read } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { doing, field, form, say, select, stepper } from "../shared/ui.js";
 import { buyerFields, setBuyer } from "./buyer.js";
-import { inCash, sendRounded } from "./cash.js";
+import { inCash } from "./cash.js";
 import { PLACES_MAX, chooser } from "./chooser.js";
 import { openOrderOfSeat } from "./orders.js";
 import { HELD, holdChoice, otherHolds } from "./other-holds.js";
 import { chooseDate, eventHead, placesOf, taxesOnTop, ticketWords } from "./parts.js";
 import { printTickets } from "./print.js";
-import { orBeforeUpgrade } from "./upgrade.js";
 
 const FEES = "rowlock.desk-fees";
 
@@ -35,8 +34,8 @@ export default async function sell({ event: id, me, signal }) {
     // From here on, seats that are taken may be this seller's own.
     places.turn(false);
     try {
-      const send = (more) => api.post(`/events/${id}/bookings`, { ...cart, ...more });
-      booking = await (feeChoice && !charges.checked ? orBeforeUpgrade(() => send({ withoutFees: true }), send) : send());
+      const withoutFees = feeChoice && !charges.checked;
+      booking = await api.post(`/events/${id}/bookings`, { ...cart, ...(withoutFees && { withoutFees }) });
     } catch (problem) {
       places.turn(true);
       places.lose(problem.body?.seatIds ?? []);
@@ -200,7 +199,7 @@ export function payment(event, holds, total, cashStep, done) {
         await name(values);
         const isPaid = tender !== "complimentary";
         const pay = (amount) => confirm({ tender, amount, reference: reference || `desk ${booking.bookingReference}` });
-        done(await (isPaid ? sendRounded(pay, due(tender), total) : confirm({ tender, reason })));
+        done(await (isPaid ? pay(due(tender)) : confirm({ tender, reason })));
       },
     },
     el("fieldset", el("legend.unseen", t("Paid by")), el("div.choices.two", way("cash", t("Cash")), way("card", t("Card")), way("invoice", t("Invoice")), way("complimentary", t("Guest, free")))),

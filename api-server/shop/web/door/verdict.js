@@ -25,7 +25,7 @@ export function refusalOf(code, row, door) {
   if (!row) return undefined;
 
   if (row.refusal) return row.refusal;
-  // Lists of servers before 0.3.0 have only a status.
+  // A list that the device has stored may have only a status.
   if (row.status === "VOID") return "ticket-void";
   if (row.status === "UNDER_REVIEW") return "order-under-review";
 

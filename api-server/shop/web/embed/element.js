@@ -191,10 +191,7 @@ class RowlockEvent extends HTMLElement {
       return null;
     }
     if (!answer.ok) throw new Error(`the shop answered ${answer.status}`);
-    const content = new DOMParser().parseFromString(await answer.text(), "text/html").querySelector(".embed");
-    // During an upgrade, a server of an earlier release may answer with the checkout.
-    if (content.dataset.mode !== query.mode) throw new Error(`the server does not know the mode ${query.mode}`);
-    return content;
+    return new DOMParser().parseFromString(await answer.text(), "text/html").querySelector(".embed");
   }
 
   /** Shows another date of the run in place. */

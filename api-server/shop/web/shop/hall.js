@@ -24,7 +24,7 @@ export async function load(url) {
   return new Places({ ...others, sections: sections.map(({ name, rows }) => ({ name, rows: rows.map(row) })) });
 }
 
-/** Expands runs, such as `A4RS`. Servers of earlier releases send a letter for each seat, which stays as it is. */
+/** Expands runs, such as `A4RS`. A letter without a count is one seat. */
 const letters = (runs) => runs.replace(/(\D)(\d+)/g, (_, letter, count) => letter.repeat(Number(count)));
 
 /**

@@ -18,6 +18,7 @@ fn webhook_types(changes: &[Change]) -> Vec<&'static str> {
 async fn cancellation_taken_back_leaves_event_and_bookings_as_they_were() {
     let sale = Sale::on(Server::new()).await;
     let (server, before) = (&sale.server, sale.seen_by("organiser").await);
+    assert_eq!(before["maxGraceSeconds"], 86_400);
     let revision = server.cluster.revision().await;
     let cancelled = check!(sale.send("cancel", "", MINUTE).await => .status == "PAUSED");
     assert!(cancelled.at("/pendingCancellation/timeRemaining").as_u64().unwrap() <= 60);
@@ -181,13 +182,4 @@ async fn grace_period_from_a_shell_or_an_editor_is_granted_or_refused_with_the_c
     assert_eq!(sale.seen_by("organiser").await["status"], "ON_SALE");
 
     check!(sale.send("cancel", "", &marked).await => .status == "PAUSED");
-}
-
-#[tokio::test]
-async fn grace_period_is_refused_until_the_upgrade_is_finalised() {
-    let sale = Sale::at_version_1().await;
-    check!(sale.send("cancel", "", MINUTE).await => 409 "upgrade-not-finalized");
-    check!(sale.seen_by("organiser").await => .status == "ON_SALE", .maxGraceSeconds == 0);
-    sale.server.cluster.finalize().await;
-    check!(sale.send("cancel", "", MINUTE).await => .status == "PAUSED");
 }

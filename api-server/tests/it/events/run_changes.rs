@@ -3,10 +3,8 @@
 use std::sync::atomic::Ordering;
 
 use api_base::time;
-use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
-use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, changed, event_body, until};
 use crate::shop::pages::Browser;
 
@@ -36,30 +34,27 @@ async fn events_at(server: &Server, date: &str) -> usize {
 
 #[tokio::test]
 async fn date_moved_onto_another_of_its_run_is_refused() {
-    for version in [ClusterVersion::V2, ClusterVersion::V3] {
-        let server = Server::resumed(Cluster::at_version(version), "");
-        let [first, second, third] = run(&server).await;
-        http!(server, "organiser" PATCH "/events/{first}" {"date": "2099-12-16T20:00:00+01:00", "name": "Merged"}
-            => 409 "event-state-conflict", .conflictingEventId == second, .field == "date", .detail has "Wednesday, 16 December 2099");
-        http!(server, "organiser" GET "/events/{first}" => .date == FIRST, .name != "Merged");
-        check!(move_to(&server.sibling(), &third, FIRST).await => 409, .conflictingEventId == first);
+    let server = Server::new();
+    let [first, second, third] = run(&server).await;
+    http!(server, "organiser" PATCH "/events/{first}" {"date": "2099-12-16T20:00:00+01:00", "name": "Merged"}
+        => 409 "event-state-conflict", .conflictingEventId == second, .field == "date", .detail has "Wednesday, 16 December 2099");
+    http!(server, "organiser" GET "/events/{first}" => .date == FIRST, .name != "Merged");
+    check!(move_to(&server.sibling(), &third, FIRST).await => 409, .conflictingEventId == first);
 
-        // A cancellation that can be taken back keeps the time.
-        http!(server, "organiser" POST "/events/{second}/cancel" {"graceSeconds": 600} => 200);
-        check!(move_to(&server, &first, SECOND).await => 409);
-        http!(server, "organiser" POST "/events/{second}/cancel" => 200);
-        for (event, date) in [(&first, SECOND), (&first, SECOND), (&third, FIRST), (&first, THIRD)]
-        {
-            check!(move_to(&server, event, date).await => 200, .date == date);
-        }
-        // A refused move leaves its time free.
-        check!(move_to(&server, &second, FREE).await => 409);
-        check!(move_to(&server, &first, FREE).await => 200);
+    // A cancellation that can be taken back keeps the time.
+    http!(server, "organiser" POST "/events/{second}/cancel" {"graceSeconds": 600} => 200);
+    check!(move_to(&server, &first, SECOND).await => 409);
+    http!(server, "organiser" POST "/events/{second}/cancel" => 200);
+    for (event, date) in [(&first, SECOND), (&first, SECOND), (&third, FIRST), (&first, THIRD)] {
+        check!(move_to(&server, event, date).await => 200, .date == date);
     }
+    // A refused move leaves its time free.
+    check!(move_to(&server, &second, FREE).await => 409);
+    check!(move_to(&server, &first, FREE).await => 200);
 }
 
 #[tokio::test]
-async fn dates_that_an_earlier_release_stored_keep_their_time_and_can_be_edited() {
+async fn dates_stored_without_claims_keep_their_time_and_can_be_edited() {
     let server = Server::new();
     let [first, second, third] = run(&server).await;
     for event in [&second, &third] {

@@ -6,7 +6,6 @@ use api_base::time;
 use axum::http::Method;
 use rowlock_client::organisations::MemberRole;
 use rowlock_client::subject;
-use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
@@ -348,18 +347,6 @@ async fn home_page_finds_the_dates_of_a_period() {
 }
 
 #[tokio::test]
-async fn runs_wait_for_the_upgrade_but_copies_do_not() {
-    let theatre = Theatre::on(Server::at_version_1()).await;
-    check!(theatre.post("/dates", json!({"dates": ["2099-04-03T19:30"]})).await => 409 "upgrade-not-finalized");
-    assert_eq!(theatre.server.cluster.events().await.unwrap().len(), 1);
-    let copy = check!(theatre.post("/copy", json!({"date": "2099-04-03T19:30"})).await => success);
-    check!(theatre.call(Method::POST, copy.text_at("/id"), "/publish", Value::Null).await => success);
-    let old = theatre.hold(&theatre.event, &[0]).await;
-    let new = theatre.hold(copy.text_at("/id"), &[0]).await;
-    check!(theatre.move_as("olga", &old, json!({"toBookingId": new})).await => 409 "upgrade-not-finalized");
-}
-
-#[tokio::test]
 async fn message_reaches_the_buyers_of_all_dates_once() {
     let theatre = Theatre::new().await;
     let dates = [
@@ -507,51 +494,4 @@ async fn order_paid_in_test_mode_is_not_moved_to_real_tickets() {
     let live =
         Theatre { server: Server::over(theatre.server.cluster.clone(), provider), ..theatre };
     check!(live.move_as("sam", &order, body).await => 409 "ticket-void");
-}
-
-#[tokio::test]
-async fn p4_move_under_version_2_that_fails_at_any_step_is_completed_or_undone_by_a_repeat() {
-    let mut undone = 0;
-    // Counting calls can miss the one moment between the sale and the return, since the number of queries varies.
-    let by_commands = (0..20).map(|n| (true, n / 4, n % 4 < 2, n % 2 == 0));
-    let by_calls = (0..60).map(|n| (false, n, false, n % 2 == 0));
-    for (counts_commands, calls, is_disturbed, is_upgraded) in by_commands.chain(by_calls) {
-        let theatre = Theatre::on(
-            Server::of_cluster(&Cluster::at_version(ClusterVersion::V2), |_| {}).without_search(),
-        )
-        .await;
-        let (date, order) = (theatre.add("2099-04-03T19:30").await, theatre.order().await);
-        let new = theatre.hold(&date, &[0, 1]).await;
-        let body = json!({"toBookingId": new});
-        let faults = &theatre.server.cluster.faults;
-        let left = if counts_commands { &faults.commands_left } else { &faults.calls_left };
-        left.store(calls, Ordering::SeqCst);
-        let first = theatre.move_as("olga", &order, body.clone()).await;
-        left.store(u64::MAX, Ordering::SeqCst);
-        let states = async || {
-            [theatre.booking(&order).await, theatre.booking(&new).await]
-                .map(|it| it.text_at("/status").to_owned())
-        };
-        if is_upgraded {
-            theatre.server.cluster.finalize().await;
-        }
-        let between = states().await;
-        let has_tickets = between.contains(&"CONFIRMED".to_owned());
-        assert!(has_tickets, "the visitor has no tickets after {calls} calls");
-        if is_disturbed && between == ["CONFIRMED", "CONFIRMED"] {
-            theatre.use_first_ticket(&order).await;
-            check!(theatre.move_as("olga", &order, body).await => 409 "ticket-redeemed");
-            assert_eq!(states().await, ["CONFIRMED", "REFUNDED"]);
-            check!(theatre.booking(&new).await => .refunds[*].status == ["PAID"]);
-            undone += 1;
-        } else {
-            check!(theatre.move_as("olga", &order, body).await => success);
-            assert_eq!(states().await, ["REFUNDED", "CONFIRMED"]);
-            check!(theatre.booking(&order).await => .refunds[*].amount == [160.0]);
-        }
-        if first.status == 200 && !counts_commands {
-            break;
-        }
-    }
-    assert_eq!(undone, 2, "moves that were undone, with and without the upgrade");
 }

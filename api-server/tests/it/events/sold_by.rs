@@ -1,10 +1,8 @@
 //! Events that only an organiser's own shop sells.
 
-use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
-use crate::cluster::Cluster;
-use crate::harness::{Server, cash, event_body};
+use crate::harness::{Server, cash};
 use crate::shop::pages::Browser;
 
 async fn sold_by_api() -> (Server, String) {
@@ -65,15 +63,4 @@ async fn api_event_sells_at_the_desk_and_emails_only_earlier_online_buyers() {
     http!(server, "organiser" PATCH "/events/{event}" {"date": "2099-12-16T20:00:00Z"} => 200);
     server.send_emails().await;
     check!(server.emails().concat() => has "alice@", lacks "desk@example.org");
-}
-
-#[tokio::test]
-async fn sold_by_api_before_version_3_is_refused_and_changes_nothing() {
-    let server = Server::of_cluster(&Cluster::at_version(ClusterVersion::V2), |_| {});
-    let venue = server.venue().await;
-    let event = server.event_with(&venue, json!({"soldBy": "shop"})).await;
-    let before = server.cluster.revision().await;
-    http!(server, "organiser" POST "/events" {..event_body(&venue), "soldBy": "api"} => 409 "upgrade-not-finalized");
-    http!(server, "organiser" PATCH "/events/{event}" {"name": "New", "soldBy": "api"} => 409 "upgrade-not-finalized");
-    assert_eq!(server.cluster.revision().await, before);
 }

@@ -1,12 +1,8 @@
 //! The times of an event: the ends of its sale, a new date, and the days that its tickets show.
 
-use std::sync::Arc;
+use serde_json::json;
 
-use rowlock_client::{CLUSTER, key};
-use serde_json::{Value, json};
-
-use crate::crash_points::CrashPoint;
-use crate::harness::{Server, changed};
+use crate::harness::changed;
 use crate::pdf;
 use crate::shop::pages;
 use crate::support::event_times::Show;
@@ -93,87 +89,16 @@ async fn desk_sells_after_the_online_end_until_its_own() {
 }
 
 #[tokio::test]
-async fn linked_desk_end_follows_the_online_end_while_they_are_equal() {
+async fn desk_keeps_its_end_when_an_equal_online_end_moves() {
     let show = Show::new().await;
-    let [first, second] = [HOUR_MS, DAY_MS].map(|ms| json!(show.in_ms(ms)));
-    let desk_after = async |body| show.put("sale-end", body).await.at("/deskSaleEndDate").clone();
-    assert_eq!(desk_after(json!({"saleEndDate": first})).await, Value::Null, "not linked yet");
-    desk_after(json!({})).await;
-    show.server.cluster.link_sale_ends().await.unwrap();
-    for end in [&second, &Value::Null, &first] {
-        assert_eq!(desk_after(json!({"saleEndDate": end})).await, *end);
-    }
+    let [first, second] = [HOUR_MS, DAY_MS].map(|ms| show.in_ms(ms));
+    show.put("sale-end", json!({"saleEndDate": first, "deskSaleEndDate": first})).await;
+
+    check!(show.put("sale-end", json!({"saleEndDate": second})).await
+        => .saleEndDate == second, .deskSaleEndDate == first);
+
     show.server.cluster.advance(2 * HOUR_MS);
-    check!(show.at_desk(&[]).await => 409 "sale-closed");
-    assert_eq!(desk_after(json!({"saleEndDate": second})).await, second);
-    check!(show.at_desk(&[]).await => 201);
-    assert_eq!(desk_after(json!({"saleEndDate": first, "deskSaleEndDate": second})).await, second);
-    assert_eq!(desk_after(json!({"saleEndDate": null})).await, second);
-}
-
-fn stop_before_sale_end(show: &Show) -> Arc<CrashPoint> {
-    let gate = CrashPoint::new(0);
-    *show.server.cluster.faults.before_sale_end.lock().unwrap() = Some(Arc::clone(&gate));
-    gate
-}
-
-#[tokio::test]
-async fn linked_ends_are_equal_after_the_retry_of_an_interrupted_request() {
-    let show = Show::new().await;
-    show.server.cluster.link_sale_ends().await.unwrap();
-    let (gate, end) = (stop_before_sale_end(&show), show.in_ms(DAY_MS));
-    tokio::select! {
-        _ = show.put("sale-end", json!({"saleEndDate": end})) => panic!("it was not stopped"),
-        () = gate.stopped() => {}
-    }
-    check!(show.put("sale-end", json!({"saleEndDate": end})).await => .saleEndDate == end, .deskSaleEndDate == end);
-}
-
-#[tokio::test]
-async fn end_that_an_upgrade_copies_during_a_request_follows_that_request() {
-    let show = Show::new().await;
-    let (cluster, id) = (&show.server.cluster, show.event.parse().unwrap());
-    show.put("sale-end", json!({"saleEndDate": show.in_ms(HOUR_MS)})).await;
-    let (gate, end) = (stop_before_sale_end(&show), show.in_ms(DAY_MS));
-    let upgrade = async {
-        gate.stopped().await;
-        cluster.link_sale_ends().await.unwrap();
-        let old_ms = cluster.event(id).await.unwrap().value.life.sale_ends_ms;
-        cluster.set_desk_sale_end(id, old_ms, CLUSTER, key::request_key()).await.unwrap();
-        gate.open();
-    };
-    let (event, ()) = tokio::join!(show.put("sale-end", json!({"saleEndDate": end})), upgrade);
-    check!(event => .deskSaleEndDate == end);
-}
-
-#[tokio::test]
-async fn sale_that_ended_under_version_1_can_be_reopened_after_the_upgrade() {
-    let show = Show::on(Server::at_version_1()).await;
-    let ends = json!({"saleEndDate": show.in_ms(HOUR_MS), "deskSaleEndDate": show.in_ms(DAY_MS)});
-    check!(show.try_put("sale-end", ends).await => 409 "upgrade-not-finalized");
-    show.put("sale-end", json!({"saleEndDate": show.in_ms(HOUR_MS), "deskSaleEndDate": null}))
-        .await;
-    show.server.cluster.advance(2 * HOUR_MS);
-    check!(show.at_desk(&[]).await => 409 "sale-closed");
-    let later = json!({"saleEndDate": show.in_ms(DAY_MS)});
-    check!(show.try_put("sale-end", later.clone()).await => 409 "event-state-conflict");
-    show.server.cluster.finalize().await;
-    check!(show.put("sale-end", later).await => .status == "ON_SALE");
     check!(show.online(&[]).await => 201);
-}
-
-#[tokio::test]
-async fn sale_that_ended_under_version_1_stops_the_desk_again_after_it_was_reopened() {
-    let show = Show::on(Server::at_version_1()).await;
-    let cluster = &show.server.cluster;
-    show.put("sale-end", json!({"saleEndDate": show.in_ms(HOUR_MS)})).await;
-    cluster.advance(2 * HOUR_MS);
-    check!(show.at_desk(&[]).await => 409 "sale-closed");
-    cluster.finalize().await;
-    cluster.link_sale_ends().await.unwrap();
-    show.put("sale-end", json!({"saleEndDate": show.in_ms(DAY_MS)})).await;
-    check!(show.at_desk(&[]).await => 201);
-    cluster.advance(2 * DAY_MS);
     check!(show.at_desk(&[]).await => 409 "sale-closed");
 }
 

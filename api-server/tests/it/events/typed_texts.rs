@@ -3,11 +3,11 @@
 use std::sync::atomic::Ordering;
 
 use api_base::time::rfc3339;
-use rowlock_proto::version::ClusterVersion;
+use rowlock_client::terms::Channel;
+use rowlock_client::{key, subject};
 use serde_json::json;
 
 use super::plan_changes::plan;
-use crate::cluster::Cluster;
 use crate::harness::Server;
 
 const HOUR_MS: u64 = 3_600_000;
@@ -22,8 +22,8 @@ struct Festival {
 }
 
 impl Festival {
-    async fn at(version: ClusterVersion) -> Self {
-        let server = Server::of_cluster(&Cluster::at_version(version), |_| {});
+    async fn new() -> Self {
+        let server = Server::new();
         let venue = server.venue().await;
         let begins_ms = server.cluster.clock_ms().next_multiple_of(1_000) + HOUR_MS;
         let event = server.event_with(&venue, json!({"date": rfc3339(begins_ms)})).await;
@@ -60,8 +60,8 @@ impl Festival {
 
 #[tokio::test]
 async fn own_channel_named_like_the_late_sale_keeps_its_seats_and_times() {
-    for (version, code) in [(ClusterVersion::V3, "crew"), (ClusterVersion::V4, "late-sale")] {
-        let festival = Festival::at(version).await;
+    for code in ["crew", "late-sale"] {
+        let festival = Festival::new().await;
         let Festival { server, event, seats, .. } = &festival;
         festival.keep_first_seat(code).await;
         http!(server, "crew" POST "/bookings" {"eventId": event, "seatIds": [seats[2]], "accessCode": code} => 201);
@@ -76,7 +76,7 @@ async fn own_channel_named_like_the_late_sale_keeps_its_seats_and_times() {
 
 #[tokio::test]
 async fn own_channel_that_is_named_after_the_late_end_was_set_keeps_its_seats() {
-    let festival = Festival::at(ClusterVersion::V4).await;
+    let festival = Festival::new().await;
     festival.sell_for(2).await;
     festival.keep_first_seat("late-sale").await;
     festival.sell_for(3).await;
@@ -86,7 +86,7 @@ async fn own_channel_that_is_named_after_the_late_end_was_set_keeps_its_seats() 
 
 #[tokio::test]
 async fn own_code_named_like_the_late_sale_is_not_given_to_late_buyers() {
-    let festival = Festival::at(ClusterVersion::V4).await;
+    let festival = Festival::new().await;
     let Festival { server, event, seats, .. } = &festival;
     festival.keep_first_seat("late-sale").await;
     http!(server, "organiser" PUT "/events/{event}/channels/Late%20sale" {"closesAt": festival.end_after(2)} => 200);
@@ -100,7 +100,7 @@ async fn own_code_named_like_the_late_sale_is_not_given_to_late_buyers() {
 async fn late_end_that_is_interrupted_after_any_command_is_finished_by_its_repeat() {
     // The attributes, the end, the channel and its code are one command each.
     for commands in 1..4 {
-        let festival = Festival::at(ClusterVersion::V4).await;
+        let festival = Festival::new().await;
         let Festival { server, event, .. } = &festival;
         festival.keep_first_seat("late-sale").await;
         let end = json!({"saleEndDate": festival.end_after(2)});
@@ -115,11 +115,19 @@ async fn late_end_that_is_interrupted_after_any_command_is_finished_by_its_repea
 }
 
 #[tokio::test]
-async fn late_sale_from_before_version_4_goes_on_and_can_be_changed() {
-    let festival = Festival::at(ClusterVersion::V3).await;
+async fn late_sale_stored_under_the_fixed_names_goes_on_and_can_be_changed() {
+    let festival = Festival::new().await;
     let Festival { server, event, seats, .. } = &festival;
-    festival.sell_for(1).await;
-    server.cluster.finalize().await;
+
+    // Before cluster version 4, a late sale was stored as these three records, without attributes.
+    let (cluster, id, user) =
+        (&server.cluster, event.parse().unwrap(), subject::user_id("organiser"));
+    let closes_ms = festival.begins_ms + HOUR_MS;
+    let channel = Channel { name: "Late sale".to_owned(), closes_ms, ..Channel::default() };
+    cluster.set_sale_end(id, closes_ms, user, key::request_key()).await.unwrap();
+    cluster.put_channel(id, channel, user, key::request_key()).await.unwrap();
+    let codes = vec!["late-sale".to_owned()];
+    cluster.add_codes(id, "Late sale", 0, codes, user, key::request_key()).await.unwrap();
 
     festival.sell_for(3).await;
     http!(server, "organiser" GET "/events/{event}/terms" => .channels len 1, .channels[0].name == "Late sale");
@@ -129,7 +137,7 @@ async fn late_sale_from_before_version_4_goes_on_and_can_be_changed() {
 
 #[tokio::test]
 async fn new_date_gets_the_own_channel_and_a_late_sale_of_its_own() {
-    let festival = Festival::at(ClusterVersion::V4).await;
+    let festival = Festival::new().await;
     let Festival { server, event, .. } = &festival;
     festival.keep_first_seat("late-sale").await;
     festival.sell_for(2).await;

@@ -6,13 +6,9 @@ use rowlock_client::CLUSTER;
 use rowlock_client::key::request_key;
 use rowlock_client::organisations::MemberRole;
 use rowlock_client::types::EventId;
-use rowlock_facts::attributes::names::SeasonRecord;
 use rowlock_facts::attributes::{self, Holder, Key, Patch, keys};
-use rowlock_proto::ErrorCode;
-use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
-use crate::cluster::Cluster;
 use crate::harness::Server;
 
 async fn check_cache_and_restore<H: Holder>(server: &Server, holder: H, key: Key<H, String>) {
@@ -48,21 +44,4 @@ async fn cached_attributes_follow_changes_of_other_servers_and_survive_a_restore
     let season = keys::event::SEASONS.of(&"ssn-a".to_owned());
     check_cache_and_restore(&server, event.parse::<EventId>().unwrap(), season).await;
     check_cache_and_restore(&server, organisation, keys::organisation::ABOUT).await;
-}
-
-#[tokio::test]
-async fn attributes_are_empty_and_refused_until_the_upgrade_is_finalised() {
-    let (cluster, name) = (Cluster::at_version(ClusterVersion::V1), SeasonRecord::of("ssn-a"));
-    let patch = || Patch::default().set(keys::season::SEATS, 7);
-    let client = cluster.server_client();
-    assert!(attributes::read(&client, name).await.unwrap().is_empty());
-    let refused =
-        attributes::write(&client, name, patch(), CLUSTER, request_key()).await.unwrap_err();
-    assert_eq!(refused.code(), Some(ErrorCode::UpgradeNotFinalized));
-    cluster.finalize().await;
-    attributes::write(&client, name, patch(), CLUSTER, request_key()).await.unwrap();
-    assert_eq!(
-        attributes::read(&client, name).await.unwrap().get(keys::season::SEATS),
-        Ok(Some(7))
-    );
 }

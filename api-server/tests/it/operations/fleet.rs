@@ -192,15 +192,3 @@ async fn setup_counts_as_running_if_any_node_has_heard_of_it() {
         assert_eq!(Vec::from_iter(heard.setups), ["setup of a", "setup of b"]);
     }
 }
-
-#[tokio::test(start_paused = true)]
-async fn nodes_of_the_previous_release_give_the_servers_and_their_setups() {
-    let nodes = Nodes { are_earlier: true, ..Nodes::at(&ADDRS) };
-    announce(&mut nodes.announcer(), &ADDRS, "silent").await;
-    advance(Duration::from_secs(11)).await;
-    announce(&mut nodes.announcer(), &ADDRS, "b").await;
-
-    let heard = announce(&mut nodes.announcer(), &ADDRS, "a").await;
-    assert_eq!(Vec::from_iter(heard.setups.clone()), ["setup of a", "setup of b"]);
-    assert_eq!(names(heard).unwrap(), ["a", "b"]);
-}

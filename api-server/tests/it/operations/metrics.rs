@@ -56,9 +56,7 @@ async fn counters_of_failures_start_at_zero() {
     ] {
         assert!(metrics.lines().any(|line| line == series), "{series} is missing: {metrics}");
     }
-
-    // The alert rules of 0.2.0 page as soon as this series exists, and they are in use until an upgrade ends.
-    assert!(!metrics.contains("refund_failed"), "{metrics}");
+    check!(Server::new().metrics().await => has "payments_total{outcome=\"refund_failed\"} 0");
 }
 
 #[tokio::test]

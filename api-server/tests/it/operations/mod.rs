@@ -12,3 +12,4 @@ mod stale_reads;
 mod traces;
 mod unavailable;
 mod upgrades;
+mod version_gate;

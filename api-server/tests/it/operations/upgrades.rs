@@ -1,9 +1,8 @@
-//! An API server on a cluster whose upgrade is not finalised yet.
+//! The build that a server reports, and data that was stored before an upgrade.
 
 use api_domain::stored_texts;
 use rowlock_client::key::{request_key, user_id_for_email};
 use rowlock_client::types::{TicketId, User, UserId};
-use rowlock_proto::ShardId;
 use rowlock_proto::version::ClusterVersion;
 
 use crate::cluster::Cluster;
@@ -16,15 +15,6 @@ async fn metrics_name_the_version_and_the_commit() {
     let line = format!("rowlock_build_info{{version=\"{version}\",commit=\"unknown\"}} 1");
     let metrics = Server::new().metrics().await;
     assert!(metrics.lines().any(|it| it == line), "{metrics}");
-}
-
-#[tokio::test]
-async fn client_reports_the_version_in_force_before_and_after_finalising() {
-    let cluster = Cluster::at_version(ClusterVersion::V1);
-    assert_eq!(cluster.cluster_version(ShardId(0)).await, Ok(ClusterVersion::V1));
-    cluster.finalize().await;
-    assert_eq!(cluster.cluster_version(ShardId(0)).await, Ok(ClusterVersion::NEWEST));
-    assert_eq!(Cluster::new().cluster_version(ShardId(0)).await, Ok(ClusterVersion::NEWEST));
 }
 
 const TICKET: TicketId = TicketId(1);

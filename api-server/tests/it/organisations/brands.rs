@@ -266,16 +266,6 @@ async fn own_host_name_shows_only_its_organisation() {
 }
 
 #[tokio::test]
-async fn cluster_at_version_1_has_posters_and_pages_but_no_brands() {
-    let server = Server::at_version_1();
-    let quay = found(&server, "Quay").await;
-    check!(set(&server, &quay, json!({"slug": "quay"})).await => 409 "upgrade-not-finalized");
-    let url = poster(&server, halves(30, 20, ImageFormat::Png)).await.json["url"].take();
-    let event = event_of(&server, &quay, json!({"imageUrl": url})).await;
-    http!(server, anyone GET root "/events/{event}" ["host": "shop.example"] => has ["· Quay</title>", url]);
-}
-
-#[tokio::test]
 async fn large_white_logo_on_transparent_black_gets_a_dark_ground() {
     let server = Server::new();
     let organisation = found(&server, "Quay").await;

@@ -17,11 +17,9 @@ use rowlock_client::consume::Handle as _;
 use rowlock_client::key::request_key;
 use rowlock_client::types::{Change, ChangeKind, OrganisationId, ShardId};
 use rowlock_facts::attributes::keys::organisation::WEBHOOK_CONCURRENCY;
-use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
-use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, pass, until};
 use crate::payments::foreign;
 use crate::support::own_shop::{OwnShop, seat};
@@ -607,14 +605,8 @@ async fn messages_for_a_shop_name_its_customer_and_reference() {
 
 #[tokio::test]
 async fn p6_shop_is_told_to_pay_only_what_a_chargeback_of_other_dates_has_left() {
-    // Version 3 withholds the refund until the reversal.
-    check_refund_of_disputed_shop_order(ClusterVersion::V3, &[], &[5_000, 3_000]).await;
-    check_refund_of_disputed_shop_order(ClusterVersion::V4, &[2_000], &[2_000, 6_000]).await;
-}
-
-/// One of two dates at 80.00 is refunded after a chargeback of 60.00, which is then reversed.
-async fn check_refund_of_disputed_shop_order(version: ClusterVersion, told: &[u64], owed: &[u64]) {
-    let server = Server::resumed(Cluster::at_version(version), "");
+    // One of two dates at 80.00 is refunded after a chargeback of 60.00, which is then reversed.
+    let server = Server::new();
     let receiver = Receiver::start().await;
     let shop = OwnShop::open(&server, json!({})).await;
     http!(server, "sue" POST ("/organisations/{}/webhooks", shop.organisation)
@@ -629,18 +621,17 @@ async fn check_refund_of_disputed_shop_order(version: ClusterVersion, told: &[u6
     http!(server, "shop" POST "/bookings/{lead}/attempts/1/confirm" => 200);
 
     http!(server, "sue" POST "/bookings/{part}/chargebacks" {"reference": "c", "amount": 60, "reason": "r"} => 200);
-    let waiting = if told.is_empty() { vec!["WAITING"] } else { Vec::new() };
     let refunded = http!(server, "sue" POST "/bookings/{part}/refund" {"reason": "ill"} => 200);
     let others = refunded.at("/otherOwedRefunds").as_array().into_iter().flatten();
-    assert_eq!(Vec::from_iter(others.map(|it| it["status"].as_str().unwrap())), waiting);
+    assert_eq!(others.count(), 0);
     let changes = server.cluster.changes(0).await;
     Dispatcher::new(server.app.clone()).changes(ShardId(0), &changes).await.unwrap();
     let calls = receiver.calls();
     let amounts = calls.iter().map(|call| body_of(call)["data"]["amountMinor"].as_u64().unwrap());
-    assert_eq!(Vec::from_iter(amounts), told);
+    assert_eq!(Vec::from_iter(amounts), [2_000]);
 
     http!(server, "sue" POST "/bookings/{part}/chargebacks/c/reverse" => 200);
-    http!(server, "shop" GET "/bookings/{part}" => .owedRefunds[*].amountMinor == owed);
+    http!(server, "shop" GET "/bookings/{part}" => .owedRefunds[*].amountMinor == [2_000, 6_000]);
 }
 
 #[tokio::test]

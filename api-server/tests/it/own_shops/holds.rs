@@ -2,14 +2,12 @@
 
 use std::sync::atomic::Ordering;
 
-use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
 use super::{HOUR_MS, open};
-use crate::cluster::Cluster;
 use crate::crash_points::CrashPoint;
 use crate::harness::{Server, changed, event_body};
-use crate::support::own_shop::{OwnShop, SCOPES, order, seat};
+use crate::support::own_shop::{SCOPES, order, seat};
 
 #[tokio::test]
 async fn each_customer_has_own_limits_and_the_pause_applies() {
@@ -185,16 +183,6 @@ async fn offer_of_the_waitlist_is_paid_like_a_hold() {
     let offer = http!(server, "shop" POST "{event}/waitlist/accept?customer=ann" => 200, .customer == "ann");
     http!(server, "shop" POST "/bookings/{offer}/attempts" {"amountMinor": 8000} => 201);
     http!(server, "shop" GET "{event}/attempts?open=true" => .attempts[*].customer == ["ann"]);
-}
-
-#[tokio::test]
-async fn shop_sells_from_cluster_version_2_on() {
-    let server = Server::resumed(Cluster::at_version(ClusterVersion::V2), "");
-    OwnShop::open(&server, json!({})).await.sell(&server, 1).await;
-    let server = Server::at_version_1();
-    let event = OwnShop::open(&server, json!({})).await.event;
-    http!(server, "shop" POST "/events/{event}/holds" with order(1) => 409 "upgrade-not-finalized");
-    http!(server, "sue" GET "/events/{event}/bookings?status=PENDING" => .bookings len 0);
 }
 
 #[tokio::test]

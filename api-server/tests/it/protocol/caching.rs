@@ -30,10 +30,9 @@ async fn check_path(server: &Server, path: &str, vary: Option<&str>) -> bool {
     assert_eq!(plain.status, StatusCode::OK, "{path}");
     assert_eq!(header(&plain, "vary"), vary, "{path}");
 
-    // Earlier releases sent the tag in its strong form, and with a suffix for a compressed file.
+    // `If-None-Match` compares weakly, so the strong form of the tag matches too.
     let tag = plain.header("etag");
     let strong_tag = tag.strip_prefix("W/").expect(path);
-    let gzip_tag = format!("{}-gzip\"", strong_tag.trim_end_matches('"'));
 
     let mut is_compressed = false;
     for encoding in ["identity", "gzip"] {
@@ -46,7 +45,7 @@ async fn check_path(server: &Server, path: &str, vary: Option<&str>) -> bool {
         }
         is_compressed = header(&get, "content-encoding") == Some("gzip");
 
-        for known in [tag, strong_tag, gzip_tag.as_str()] {
+        for known in [tag, strong_tag] {
             let unchanged = ask(server, Method::GET, path, encoding, known).await;
             assert_eq!(unchanged.status, StatusCode::NOT_MODIFIED, "{path} {encoding} {known}");
             assert_eq!(cache_headers(&unchanged), cache_headers(&plain), "304 {path} {encoding}");

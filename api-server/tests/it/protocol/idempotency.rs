@@ -3,10 +3,8 @@
 use std::sync::atomic::Ordering;
 
 use axum::http::Method;
-use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
-use crate::cluster::Cluster;
 use crate::crash_points::CrashPoint;
 use crate::harness::{Server, changed, event_body, until, visa};
 use crate::route_cases::{Audience, RouteCase, route_cases};
@@ -213,31 +211,28 @@ async fn p4_idempotency_key_is_bound_to_one_body_on_every_route() {
 }
 
 #[tokio::test]
-async fn p4_late_repeats_of_prices_dates_and_transfers_change_nothing_at_any_version() {
-    for version in [ClusterVersion::V1, ClusterVersion::V2, ClusterVersion::V3] {
-        let first = Server::resumed(Cluster::at_version(version), "");
-        let event = first.event().await;
-        let paid = first.buy(&event, "alice").await;
-        let [one, two] =
-            [0, 1].map(|at| paid.text_at(&format!("/tickets/{at}/ticketId")).to_owned());
-        first.add_user("bob").await;
-        let requests = async |server: &Server| {
-            http!(server, "organiser" PUT "/events/{event}/prices" key "k" {"prices": {"Balcony": 10, "Floor": 10}} => 200);
-            http!(server, "organiser" PATCH "/events/{event}" key "k" {"date": "2099-12-20T19:00:00Z"} => 200);
-            http!(server, "alice" POST "/tickets/{one}/transfer" key "k" {"userId": "bob"} => 200);
-            http!(server, "alice" POST "/tickets/{two}/send" key "k" {"email": "typo@example.org"} => 200);
-        };
-        requests(&first).await;
-        // These routes once ignored the header, so the same key with another body is a new request.
-        http!(first, "organiser" PUT "/events/{event}/prices" key "k" {"prices": {"Balcony": 100, "Floor": 100}} => 200);
-        http!(first, "organiser" PATCH "/events/{event}" key "k" {"date": "2099-12-21T19:00:00Z"}
-            => 200, .date starts "2099-12-21", .prices.Floor == 100.0);
-        http!(first, "bob" POST "/tickets/{one}/transfer" {"userId": "alice"} => 200);
-        http!(first, "alice" POST "/tickets/{two}/take-back" => 200);
-        let before = first.cluster.records().await;
-        requests(&first.sibling()).await;
-        assert_eq!(first.cluster.changed_since(&before).await, [], "{version}");
-    }
+async fn p4_late_repeats_of_prices_dates_and_transfers_change_nothing() {
+    let first = Server::new();
+    let event = first.event().await;
+    let paid = first.buy(&event, "alice").await;
+    let [one, two] = [0, 1].map(|at| paid.text_at(&format!("/tickets/{at}/ticketId")).to_owned());
+    first.add_user("bob").await;
+    let requests = async |server: &Server| {
+        http!(server, "organiser" PUT "/events/{event}/prices" key "k" {"prices": {"Balcony": 10, "Floor": 10}} => 200);
+        http!(server, "organiser" PATCH "/events/{event}" key "k" {"date": "2099-12-20T19:00:00Z"} => 200);
+        http!(server, "alice" POST "/tickets/{one}/transfer" key "k" {"userId": "bob"} => 200);
+        http!(server, "alice" POST "/tickets/{two}/send" key "k" {"email": "typo@example.org"} => 200);
+    };
+    requests(&first).await;
+    // On these routes, the same key with another body is a new request.
+    http!(first, "organiser" PUT "/events/{event}/prices" key "k" {"prices": {"Balcony": 100, "Floor": 100}} => 200);
+    http!(first, "organiser" PATCH "/events/{event}" key "k" {"date": "2099-12-21T19:00:00Z"}
+        => 200, .date starts "2099-12-21", .prices.Floor == 100.0);
+    http!(first, "bob" POST "/tickets/{one}/transfer" {"userId": "alice"} => 200);
+    http!(first, "alice" POST "/tickets/{two}/take-back" => 200);
+    let before = first.cluster.records().await;
+    requests(&first.sibling()).await;
+    assert_eq!(first.cluster.changed_since(&before).await, []);
 }
 
 #[tokio::test]

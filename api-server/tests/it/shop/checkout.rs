@@ -1,6 +1,6 @@
 //! Full prices, and the checkout as a browser without scripts meets it.
 
-use rowlock_proto::version::ClusterVersion;
+use rowlock_client::types::Buyer;
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
@@ -368,11 +368,22 @@ async fn overtaken(
     slow: impl Future<Output = Reply>,
     quick: impl Future<Output = Reply>,
 ) -> Reply {
+    let change = async {
+        check!(quick.await => 303);
+    };
+    overtaken_by(server, slow, change).await
+}
+
+async fn overtaken_by(
+    server: &Server,
+    slow: impl Future<Output = Reply>,
+    change: impl Future<Output = ()>,
+) -> Reply {
     let gate = CrashPoint::new(0);
     *server.cluster.faults.before_order_change.lock().unwrap() = Some(gate.clone());
     let (reply, ()) = tokio::join!(slow, async {
         gate.stopped().await;
-        check!(quick.await => 303);
+        change.await;
         gate.open();
     });
     reply
@@ -402,13 +413,17 @@ async fn free_order_whose_seats_another_tab_has_just_changed_is_not_confirmed() 
 }
 
 #[tokio::test]
-async fn order_whose_address_another_tab_has_just_changed_is_not_paid() {
+async fn order_whose_address_has_just_changed_is_not_paid() {
     for price in [80, 0] {
         let server = Server::new();
-        let (mut slow, mut quick, checkout) = two_tabs(&server, price).await;
-        let path = format!("{}/buyer", checkout.0);
-        let change = quick.browser.submit(&checkout.1, &path, "email=cy%40example.org");
-        check!(overtaken(&server, slow.pay(&checkout, ""), change).await => 409, has "Your order has changed");
+        let (mut slow, _, checkout) = two_tabs(&server, price).await;
+        let id = checkout.0.strip_prefix("/bookings/").unwrap().parse().unwrap();
+        let user = server.cluster.booking_now(id).await.user;
+        let buyer = Buyer { email: "cy@example.org".to_owned(), ..Buyer::default() };
+        let change = async {
+            server.cluster.set_buyer(id, Some(buyer), user).await.unwrap();
+        };
+        check!(overtaken_by(&server, slow.pay(&checkout, ""), change).await => 409, has "Your order has changed");
         assert_eq!(slow.states().await, "RAAAA");
     }
 }
@@ -429,13 +444,4 @@ async fn order_that_another_tab_has_just_paid_keeps_its_address() {
     let page = overtaken(&server, slow.pay(&checkout, "email=cy%40example.org"), first).await;
     http!(server, "organiser" GET (checkout.0) => .buyer.email == "bea@example.org");
     check!(page => has "already paid");
-}
-
-#[tokio::test]
-async fn free_order_is_changed_and_confirmed_before_version_3() {
-    let server = Server::resumed(Cluster::at_version(ClusterVersion::V2), "");
-    let (mut tab, ..) = two_tabs(&server, 0).await;
-    let checkout = tab.checkout("1").await;
-    check!(tab.pay(&checkout, "email=bea%40example.org").await => redirects checkout.0);
-    assert_eq!(tab.states().await, "ASAAA");
 }

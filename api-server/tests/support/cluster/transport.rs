@@ -67,8 +67,6 @@ pub(crate) struct Faults {
     pub(crate) lose_attach: AtomicBool,
     /// Each command passes here before it is sent.
     pub(crate) before_command: Mutex<Option<Arc<CrashPoint>>>,
-    /// The next command that sets an online end of sale stops here before it is sent.
-    pub(crate) before_sale_end: Mutex<Option<Arc<CrashPoint>>>,
     /// The next request with a key stops here once it has read what earlier attempts did.
     pub(crate) after_begin: Mutex<Option<Arc<CrashPoint>>>,
     /// The next step or outcome of a request with a key stops here before it is sent.
@@ -104,7 +102,6 @@ impl Default for Faults {
             organisations_down: AtomicBool::new(false),
             late: Mutex::new(None),
             before_command: Mutex::new(None),
-            before_sale_end: Mutex::new(None),
             after_begin: Mutex::new(None),
             before_step: Mutex::new(None),
             before_order_change: Mutex::new(None),
@@ -336,12 +333,6 @@ impl FaultyTransport {
             && matches!(command.kind, Some(Command::RequestStep(_) | Command::FinishRequest(_)))
         {
             let gate = self.cluster.faults.before_step.lock().unwrap().take();
-            if let Some(gate) = gate {
-                gate.pass().await;
-            }
-        }
-        if matches!(command_of(body), Some(Command::SetSaleEnd(_))) {
-            let gate = self.cluster.faults.before_sale_end.lock().unwrap().take();
             if let Some(gate) = gate {
                 gate.pass().await;
             }

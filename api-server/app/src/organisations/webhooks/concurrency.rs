@@ -1,5 +1,4 @@
-//! The number of messages that an endpoint wants at once. It is an attribute of the organisation, which servers of
-//! earlier releases ignore: they send one at a time, which every endpoint accepts.
+//! The number of messages that an endpoint wants at once. It is an attribute of the organisation.
 
 use api_base::problem::Problem;
 use rowlock_facts::attributes::keys::organisation::WEBHOOK_CONCURRENCY;
@@ -16,10 +15,9 @@ pub fn of(attributes: &AttributesOf<OrganisationId>, webhook: u128) -> u8 {
     attributes.get_or_log(WEBHOOK_CONCURRENCY.of(&webhook)).unwrap_or(1).clamp(1, MAX)
 }
 
-pub(super) async fn validate(app: &App, concurrency: Option<u8>) -> Result<(), Problem> {
+pub(super) fn validate(concurrency: Option<u8>) -> Result<(), Problem> {
     match concurrency {
-        None | Some(1) => Ok(()),
-        Some(2..=MAX) => app.require_version_3("concurrency").await,
+        None | Some(1..=MAX) => Ok(()),
         Some(_) => Err(Problem::field("concurrency", format!("must be 1 to {MAX}"))),
     }
 }

@@ -10,7 +10,7 @@ use rowlock_proto::ErrorCode;
 
 use super::{concurrency, pauses};
 use crate::app::{App, Call};
-use crate::delivery::webhook_sender::message::{KINDS, Message, OPT_IN_KINDS};
+use crate::delivery::webhook_sender::message::{KINDS, Message};
 use crate::delivery::webhook_sender::{Sender, Target};
 use crate::organisations::{ManagedOrganisation, find_as_manager};
 
@@ -45,7 +45,7 @@ fn require_webhook_sender(app: &App) -> Result<&Sender, Problem> {
     app.webhooks.as_deref().ok_or_else(|| Problem::new(ErrorCode::Unavailable, detail))
 }
 
-async fn validate_types(app: &App, mut types: Vec<String>) -> Result<Vec<String>, Problem> {
+fn validate_types(mut types: Vec<String>) -> Result<Vec<String>, Problem> {
     types.sort_unstable();
     types.dedup();
     if types.iter().any(|kind| !KINDS.contains(&kind.as_str())) {
@@ -53,10 +53,6 @@ async fn validate_types(app: &App, mut types: Vec<String>) -> Result<Vec<String>
             "types",
             format!("must contain only these types: {}", KINDS.join(", ")),
         ));
-    }
-    // A server of an earlier release would skip these messages while it has the consumer's lease.
-    if let Some(kind) = types.iter().find(|kind| OPT_IN_KINDS.contains(&kind.as_str())) {
-        app.require_version_3(kind).await?;
     }
     Ok(types)
 }
@@ -78,8 +74,8 @@ pub async fn create(
     at_once: Option<u8>,
 ) -> Result<StoredWebhook, Problem> {
     require_webhook_sender(&call.app)?.check(&url)?;
-    let kinds = validate_types(&call.app, types).await?;
-    concurrency::validate(&call.app, at_once).await?;
+    let kinds = validate_types(types)?;
+    concurrency::validate(at_once)?;
     let created = create_endpoint(call, found, url, kinds).await?;
     if let Some(at_once) = at_once {
         let set = concurrency::set(&call.app, found, (created.id, at_once), call.request.key());
@@ -154,10 +150,10 @@ pub async fn update(
         require_webhook_sender(&call.app)?.check(url)?;
     }
     let kinds = match types {
-        Some(types) => Some(validate_types(&call.app, types).await?),
+        Some(types) => Some(validate_types(types)?),
         None => None,
     };
-    concurrency::validate(&call.app, at_once).await?;
+    concurrency::validate(at_once)?;
     if let Some(at_once) = at_once.filter(|_| !call.app.was_applied(call.request.key())) {
         let setting = (find(&found, id)?.id, at_once);
         concurrency::set(&call.app, &found, setting, call.request.step_key()).await?;

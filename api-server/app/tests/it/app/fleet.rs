@@ -82,7 +82,7 @@ fn servers_agree_on_the_order_and_a_stranger_comes_last() {
 #[test]
 fn server_is_never_preferred_for_a_consumer_that_it_does_not_announce() {
     let mut roster = roster(0..3, 8);
-    // The first is of 0.2.0, and the second sends no emails.
+    // The first runs no consumers, and the second sends no emails.
     roster.get_mut("api-0").unwrap().clear();
     roster.get_mut("api-1").unwrap().retain(|consumer| consumer.name != "letters");
 

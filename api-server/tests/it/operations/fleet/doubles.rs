@@ -68,8 +68,6 @@ impl Counts {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Nodes {
     pub(super) services: Arc<Mutex<BTreeMap<String, Service>>>,
-    /// True if the nodes drop the fields that 0.2.0 lacks.
-    pub(super) are_earlier: bool,
     /// Addresses of the nodes that were asked for their roster.
     pub(super) asked: Arc<Mutex<Vec<String>>>,
 }
@@ -95,10 +93,7 @@ impl presence::Transport for Nodes {
         requests: Vec<(String, v1::ApiServer)>,
     ) -> BoxFuture<'_, Vec<(String, v1::ApiServers)>> {
         let mut answers = Vec::new();
-        for (addr, mut server) in requests {
-            if self.are_earlier {
-                (server.fleet, server.health) = (None, None);
-            }
+        for (addr, server) in requests {
             if server.fleet.as_ref().is_some_and(|fleet| fleet.known_roster.is_some()) {
                 self.asked.lock().unwrap().push(addr.clone());
             }
