@@ -147,13 +147,6 @@ class Checkouts(TestCase):
             self.order(step("charge"), step("declined")).pay(bank)
             self.assertEqual(json.loads(self.served.bodies[2])["result"], {"status": {"kind": "declined", **sent}})
 
-    def test_server_without_the_route_is_told_to_upgrade(self):
-        self.assertRaisesRegex(Refused, "upgrade", self.order("404/not-found").pay, self.bank())
-
-    def test_server_without_late_charges_is_told_to_upgrade(self):
-        engine = self.server(["none", "none", "404/not-found"]).engine
-        self.assertRaisesRegex(Refused, "upgrade", engine.recover, self.bank(describe_payment=lambda _: None))
-
     def test_checkout_without_an_end_stops(self):
         server = self.server(lambda request: "held" if request.method == "GET" else step("status"))
         order = server.engine.order("ann", "b")

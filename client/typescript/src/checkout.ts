@@ -2,7 +2,7 @@
 // for, and reports their results. A run can stop anywhere, and a later one continues from what Rowlock has recorded.
 
 import { type Client, segment } from "./client.js";
-import { Refused, RowlockError } from "./errors.js";
+import { RowlockError } from "./errors.js";
 import { checkDetails, checkId, checkName, checkStatus, type Provider, withDeadline } from "./provider.js";
 import type * as schema from "./schema.js";
 
@@ -41,7 +41,7 @@ export class Checkout {
 
   /** Passes the last answer to `finish`, also if it only comes after a doubt is resolved. */
   run<T>(finish: (end: End) => T): Promise<T> {
-    return this.#advance({}, finish).catch(explainMissingRoute);
+    return this.#advance({}, finish);
   }
 
   async #advance<T>(progress: Pick<schema.CheckoutRequest, "state" | "result">, finish: (end: End) => T): Promise<T> {
@@ -102,15 +102,4 @@ async function callProvider(provider: Provider, call: schema.ProviderCall): Prom
     default:
       throw new TypeError(`the server asked for the unknown call ${call.name}; upgrade this library`);
   }
-}
-
-/** @internal An unknown order is `booking-not-found`, so `not-found` means that the server lacks the route. */
-export function isMissingRoute(error: unknown): error is Refused {
-  return error instanceof Refused && error.code === "not-found";
-}
-
-/** @internal */
-export function explainMissingRoute(error: unknown): never {
-  if (!isMissingRoute(error)) throw error;
-  throw new Refused({ ...error.problem, detail: "the server has no checkout route; upgrade it to 0.3.0 or later" });
 }

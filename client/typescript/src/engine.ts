@@ -72,7 +72,6 @@ export class Engine {
    * @throws Refused with `booking-not-found`, also if it is another customer's.
    */
   async order(customer: string, id: string): Promise<Order> {
-    // For an empty customer, a server of release 0.2.0 would show anybody's order.
     if (!customer) throw new TypeError("the customer must not be empty");
     return this.#order(`/bookings/${segment(id)}?customer=${encodeURIComponent(customer)}`);
   }

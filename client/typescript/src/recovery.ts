@@ -1,6 +1,6 @@
 // Finds a provider's open payments, owed refunds and late charges, and runs the checkout for each.
 
-import { Checkout, type End, explainMissingRoute, isMissingRoute } from "./checkout.js";
+import { Checkout, type End } from "./checkout.js";
 import type { Client } from "./client.js";
 import { Order } from "./order.js";
 import { checkName, type Provider } from "./provider.js";
@@ -78,8 +78,7 @@ async function listLateCharges(client: Client, provider: Provider): Promise<sche
   // Only the provider knows their refunds.
   if (typeof provider.describePayment !== "function") return [];
 
-  const page = client.request<schema.LateCharges>("GET", "/organisations/me/late-charges");
-  const { charges } = await page.catch(explainMissingRoute);
+  const { charges } = await client.request<schema.LateCharges>("GET", "/organisations/me/late-charges");
   return charges.filter((charge) => charge.provider === provider.name);
 }
 
@@ -113,9 +112,6 @@ async function runOrLeaveOpen(
   try {
     return await checkout.run((end) => (end.outcome === "nothing" ? [] : findingsOf(end)));
   } catch (error) {
-    // No later call could recover any order.
-    if (isMissingRoute(error)) throw error;
-
     client.log(`${id}: recovering the order failed`, error);
     return [{ id, list: "open" }];
   }

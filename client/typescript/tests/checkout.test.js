@@ -115,16 +115,6 @@ test("outcome_has_the_url_the_other_dates_and_the_new_order", async () => {
   assert.deepEqual([moved.kind, cancelled.kind, cancelled.cause], ["sold", "open", "cancelled"]);
 });
 
-test("server_without_the_route_asks_for_an_upgrade", async () => {
-  const { order } = await orderWith(["404/not-found"]);
-  await assert.rejects(order.pay(BANK), { code: "not-found", message: /upgrade/ });
-});
-
-test("server_without_late_charges_asks_for_an_upgrade", async () => {
-  const { engine } = serve(["none", "none", "404/not-found"]);
-  await assert.rejects(engine.recover(BANK), { code: "not-found", message: /upgrade/ });
-});
-
 test("null_or_empty_key_of_a_refund_is_left_out", async () => {
   const status = { kind: "charged" };
   for (const key of [null, ""]) {

@@ -46,7 +46,7 @@ test("refund_of_a_moved_order_names_the_new_order", async () => {
 });
 
 test("owed_refunds_have_their_status", async () => {
-  // A server of 0.2.0 sends no status.
+  // The status is optional in the API.
   const owedRefunds = ["OWED", "PENDING", "FAILED", undefined].map((status) => ({ status }));
   const order = await serve([booking("owing", { owedRefunds })]).engine.order("ann", "b");
 

@@ -10,7 +10,7 @@ import re
 from typing import Literal
 
 from .. import schema
-from .._errors import Refused, Unfinished, log, refusal
+from .._errors import Unfinished, log
 from .._provider import AnyProvider, Payment, Refund
 from .._requests import Json, segment
 from .._results import checked_id, checked_payment, checked_status
@@ -35,10 +35,6 @@ def require_usable(provider: AnyProvider) -> None:
 
     for name in (*METHODS, "describe_payment") if can_describe(provider) else METHODS:
         runtime.require_callable(getattr(provider, name, None))
-
-
-def server_too_old() -> Refused:
-    return refusal(404, "not-found", "the server lacks the checkout route; upgrade it to 0.3.0 or later")
 
 
 async def call_method(provider: AnyProvider, name: str, argument: object) -> Json:
@@ -79,12 +75,7 @@ class Checkout:
 
     async def send(self, body: schema.CheckoutRequest, is_in_doubt: bool) -> Json:
         request = self.client._build("POST", f"/bookings/{segment(self.order_id)}/checkout", body)
-        try:
-            return await self.client._call(request, unchanged, is_in_doubt)
-        except Refused as error:
-            if error.code != "not-found":
-                raise
-            raise server_too_old() from error
+        return await self.client._call(request, unchanged, is_in_doubt)
 
     async def result_of(self, call: Json) -> schema.ProviderResult:
         """Returns an empty result if the call has failed. The server then decides whether to repeat it."""

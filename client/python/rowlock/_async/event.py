@@ -93,7 +93,6 @@ class AsyncEvent:
         cart: schema.NewHold = {"customer": customer, "reference": reference}
         if metadata is not None:
             cart["metadata"] = metadata
-        # A server of release 0.2.0 refuses the field.
         if shares_reference:
             cart["sharesReference"] = True
         return AsyncHoldRequest(self._client, self.id, key, cart)

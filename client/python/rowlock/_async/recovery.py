@@ -3,10 +3,10 @@
 from dataclasses import dataclass
 
 from .. import schema
-from .._errors import Refused, RowlockError, log
+from .._errors import RowlockError, log
 from .._provider import AnyProvider
 from . import runtime
-from .checkout import Checkout, can_describe, server_too_old
+from .checkout import Checkout, can_describe
 from .client import AsyncClient
 from .order import AsyncOrder, AsyncPaid
 
@@ -75,12 +75,7 @@ class Recovery:
         if not can_describe(self.provider):
             return []
 
-        try:
-            page = await self.client.request("GET", "/organisations/me/late-charges")
-        except Refused as error:
-            if error.code != "not-found":
-                raise
-            raise server_too_old() from error
+        page = await self.client.request("GET", "/organisations/me/late-charges")
         return [it for it in page["charges"] if it["provider"] == self.provider.name]
 
     async def finish_order(self, id: str) -> None:
@@ -105,10 +100,7 @@ class Recovery:
         """Returns `None` if there was nothing to do, or if an error has left the order open."""
         try:
             end = await checkout.run()
-        except RowlockError as error:
-            # A server without the route fails for every order, and in every later call.
-            if isinstance(error, Refused) and error.code == "not-found":
-                raise
+        except RowlockError:
             log.exception("%s: the order stays open", checkout.order_id)
             self.record(checkout.order_id, "open")
             return None

@@ -113,7 +113,6 @@ class Engine:
 
     def order(self, customer: str, id: str) -> Order:
         """Reads a customer's order. Raises `Refused` with `booking-not-found`, also if it is another customer's."""
-        # For an empty customer, a server of release 0.2.0 would show anybody's order.
         if not customer:
             raise ValueError("the customer must not be empty")
         return self._order(f"/bookings/{segment(id)}", {"customer": customer})

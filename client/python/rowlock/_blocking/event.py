@@ -94,7 +94,6 @@ class Event:
         cart: schema.NewHold = {"customer": customer, "reference": reference}
         if metadata is not None:
             cart["metadata"] = metadata
-        # A server of release 0.2.0 refuses the field.
         if shares_reference:
             cart["sharesReference"] = True
         return HoldRequest(self._client, self.id, key, cart)

@@ -4,10 +4,10 @@
 from dataclasses import dataclass
 
 from .. import schema
-from .._errors import Refused, RowlockError, log
+from .._errors import RowlockError, log
 from .._provider import Provider
 from . import runtime
-from .checkout import Checkout, can_describe, server_too_old
+from .checkout import Checkout, can_describe
 from .client import Client
 from .order import Order, Paid
 
@@ -76,12 +76,7 @@ class Recovery:
         if not can_describe(self.provider):
             return []
 
-        try:
-            page = self.client.request("GET", "/organisations/me/late-charges")
-        except Refused as error:
-            if error.code != "not-found":
-                raise
-            raise server_too_old() from error
+        page = self.client.request("GET", "/organisations/me/late-charges")
         return [it for it in page["charges"] if it["provider"] == self.provider.name]
 
     def finish_order(self, id: str) -> None:
@@ -106,10 +101,7 @@ class Recovery:
         """Returns `None` if there was nothing to do, or if an error has left the order open."""
         try:
             end = checkout.run()
-        except RowlockError as error:
-            # A server without the route fails for every order, and in every later call.
-            if isinstance(error, Refused) and error.code == "not-found":
-                raise
+        except RowlockError:
             log.exception("%s: the order stays open", checkout.order_id)
             self.record(checkout.order_id, "open")
             return None
