@@ -16,7 +16,8 @@ ROOT = Path(__file__).resolve().parents[2]
 # Kept between runs, and apart from the workspace's objects, whose features and profile differ.
 TARGET = ROOT / (os.environ.get("CARGO_TARGET_DIR") or "target") / "outside"
 SECONDS_MAX = 1800
-UNWANTED = {"axum", "calamine", "csv", "rowlock-plan"}
+# A program that only sells needs no server and no importer.
+UNWANTED = {"axum", "calamine", "csv", "encoding_rs", "icu_normalizer", "rowlock-plan"}
 # A network client can't do without these.
 FEATURES = {
     "serde_json": {"default", "std"},
@@ -24,6 +25,7 @@ FEATURES = {
     | {"bytes", "libc", "mio", "socket2", "tokio-macros"},
 }
 CLIENT = 'rowlock-client = { version = "*", default-features = false }\n'
+DEFAULT_CLIENT = 'rowlock-client = { version = "*" }\n'
 TOKIO = 'tokio = { version = "1", features = ["full"] }\n'
 
 
@@ -66,11 +68,21 @@ def create_project(folder: Path, dependencies: str, sources: dict[str, str]) -> 
     shutil.copy(ROOT / "rust-toolchain.toml", folder)
 
 
-def check_dependencies(project: Path) -> None:
+def pin_dependencies(project: Path) -> None:
+    """Only `SLICE=1/1` takes the newest dependencies, since another project's release could fail a change of ours."""
+    if not slices.is_whole():
+        shutil.copy(ROOT / "Cargo.lock", project)
+
+
+def check_dependencies(project: Path, client: str, patch: str) -> None:
+    """Checks all that the line `client` brings into a program that has no other dependency."""
+    create_project(project, client + patch, {})
+    pin_dependencies(project)
+
     for line in run(project, "cargo", "tree", "--edges=normal", "--prefix=none", "--format={p}|{f}|").splitlines():
         name, features = line.split()[0], set(line.split("|")[1].split(","))
         if name in UNWANTED or not features <= FEATURES.get(name, features):
-            raise Failure(f"without default features, the client brings {line}")
+            raise Failure(f"`{client.strip()}` brings {line}")
 
 
 def snapshot(repository: Path) -> str:
@@ -127,18 +139,16 @@ def build(folder: Path, tutorial: Project) -> Path:
     """Leaves the program `tutorial-package` in `folder`. Returns the tutorial's program as it was built last.
 
     `SLICE=1/1` also builds the test kit, which compiles a whole node again, and the tutorial on the client from a git
-    URL. Only that run takes the newest dependencies: otherwise another project's release could fail a change of ours.
+    URL.
     """
     crates, project = unpack(folder / "crates"), folder / "rust"
     patch = "[patch.crates-io]\n" + "".join(f'{name}.path = "{path}"\n' for name, path in crates.items())
     create_project(project, CLIENT + patch, tutorial.sources)
-    if not slices.is_whole():
-        shutil.copy(ROOT / "Cargo.lock", project)
-    check_dependencies(project)
+    for client in (DEFAULT_CLIENT, CLIENT):
+        check_dependencies(project, client, patch)
 
     # Cargo has just removed the entries that the tutorial needs beside the client.
-    if not slices.is_whole():
-        shutil.copy(ROOT / "Cargo.lock", project)
+    pin_dependencies(project)
     create_project(project, TOKIO + CLIENT + tutorial.dependencies + patch, {})
     try:
         run(project, "cargo", "build")

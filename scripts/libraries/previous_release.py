@@ -1,7 +1,8 @@
 """Installs the libraries of the last release, and loads that release's own cases, to run them on today's programs.
 
-`released/RELEASE.tar.xz` has the TypeScript and Python libraries and the cases, so that a clone needs no history for
-them. docs/internals/releasing.md says how it is made. The Rust library needs its workspace, and so comes from git.
+`released/RELEASE.tar.xz` has the TypeScript and Python libraries, the cases and the manual's programs, so that a clone
+needs no history for them. docs/internals/releasing.md says how it is made. The Rust library needs its workspace, and so
+comes from git.
 """
 
 import importlib

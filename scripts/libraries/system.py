@@ -1,4 +1,4 @@
-"""Tests the three libraries: their packages with the tutorial, their fault cases, and those of the last release."""
+"""Tests the three libraries: their packages with the tutorial, their fault cases, and the last release."""
 
 import argparse
 import json
@@ -23,12 +23,12 @@ from harness.playground import Playground
 from harness.programs import Programs, environment
 from harness.timing import wait_for
 
-from libraries import cases, crates, example_shop, previous_release, tutorial
+from libraries import cases, crates, example_shop, previous_manual, previous_release, tutorial
 from libraries.shop import Language
 
 ROOT = Path(__file__).resolve().parents[2]
 SECONDS_MAX = 180
-PARTS = ["packages", "cases", "previous-release"]
+PARTS = ["packages", "cases", "previous-release", "previous-manual"]
 LANGUAGES = ["rust", "typescript", "python", cases.ASYNCIO]
 CALLERS = {"owner": {"role": "organiser", "subject": "owner"}}
 SCOPES = ["customers:act", "payments:write", "events:read", "events:edit", "bookings:read", "refunds:write"]
@@ -170,6 +170,14 @@ def check_previous_release(folder: Path, playground: Playground, names: list[str
         released.cases.run(api, selection, new_organisation(api, "other")[1]["ROWLOCK_API_KEY"])
 
 
+def check_previous_manual(folder: Path, playground: Playground, names: list[str]) -> None:
+    languages = [name for name in tutorial.LANGUAGES if name in names]
+    require(languages, f"the tutorial's languages are {', '.join(tutorial.LANGUAGES)}")
+
+    run(folder, dict(os.environ), ROOT / "scripts/libraries/install", folder)
+    previous_manual.check(languages, folder, playground)
+
+
 def check_cases(arguments: argparse.Namespace, playground: Playground, folder: Path) -> None:
     """The playground's API server has a provider of its own, and must leave the shops' payments alone."""
     names = arguments.language or LANGUAGES
@@ -185,7 +193,7 @@ def check_cases(arguments: argparse.Namespace, playground: Playground, folder: P
 def check_installed_packages(programs: Programs, reserved: ports.Ports, folder: Path) -> None:
     run(folder, dict(os.environ), ROOT / "scripts/libraries/install", folder)
     check_packages(folder)
-    rust_tutorial = crates.build(folder, tutorial.rust_project())
+    rust_tutorial = crates.build(folder, tutorial.rust_project(ROOT))
 
     with Playground(programs, reserved, folder / "first").running("--shards", 2, "--payment", "none") as playground:
         for library in LIBRARIES:
@@ -204,9 +212,7 @@ def parse_arguments() -> argparse.Namespace:
     built = ROOT / (os.environ.get("CARGO_TARGET_DIR") or "target") / "debug"
     parser.add_argument("--programs", type=Path, default=built, help="the built programs (default: %(default)s)")
     parser.add_argument("--only", choices=PARTS, help="run only this part")
-    parser.add_argument(
-        "--language", action="append", choices=LANGUAGES, help="with --only cases or previous-release; repeatable"
-    )
+    parser.add_argument("--language", action="append", choices=LANGUAGES, help="with any part but packages; repeatable")
     of_cases = parser.add_argument_group("with --only cases")
     of_cases.add_argument("--case", action="append", default=[], help="a part of the cases' names; repeatable")
     of_cases.add_argument("--rust-driver", type=Path, help="the built Rust shop (default: PROGRAMS/examples/driver)")
@@ -215,7 +221,7 @@ def parse_arguments() -> argparse.Namespace:
     if arguments.only != "cases" and (arguments.case or arguments.rust_driver):
         parser.error("--case and --rust-driver need --only cases")
     if arguments.language and arguments.only in (None, "packages"):
-        parser.error("--language needs --only cases or --only previous-release")
+        parser.error("--language needs --only cases, previous-release or previous-manual")
     return arguments
 
 
@@ -233,8 +239,10 @@ def main() -> None:
                 check_installed_packages(programs, reserved, folder)
             elif part == "cases":
                 check_cases(arguments, playground, folder)
-            else:
+            elif part == "previous-release":
                 check_previous_release(folder / "previous-release", playground, arguments.language or LANGUAGES)
+            else:
+                check_previous_manual(folder, playground, arguments.language or LANGUAGES)
 
 
 if __name__ == "__main__":

@@ -80,13 +80,13 @@ class Reader:
 
 
 @contextmanager
-def new_reader(installed: Path, playground: Playground) -> Iterator[Reader]:
+def new_reader(source: Path, installed: Path, playground: Playground) -> Iterator[Reader]:
     """Yields a reader in a copy of `installed`. All that the reader starts ends with the block."""
     with tempfile.TemporaryDirectory(prefix="rowlock-tutorial-") as name, ports.reserve() as own:
         scratch = Path(name)
         folder = shutil.copytree(installed, scratch / "shop", symlinks=True)
         clone = scratch / "clone"
-        link(clone / "client", ROOT / "client")
+        link(clone / "client", source / "client")
         link(clone / "data/playground", playground.folder)
         link(clone / "target/debug", playground.programs.folder)
 
@@ -121,17 +121,17 @@ def run_tool(folder: Path, *command: str | Path) -> None:
         raise Failure(f"{command[0]} rejects the tutorial's code:\n{done.stdout}{done.stderr}")
 
 
-def rust_project() -> crates.Project:
+def rust_project(source: Path) -> crates.Project:
     """Returns the Rust page's code, and the dependencies that it appends to Cargo.toml."""
-    rust = tutorial_page.read("tutorial-rust")
+    rust = tutorial_page.read("tutorial-rust", source)
     dependencies = rust.sections["Install"][0].commands.partition("<<END\n")[2].partition("END\n")[0]
     return crates.Project(dependencies, {f"src/{name}": code for name, code in rust.files.items()})
 
 
-def install(language: str, packages: Path, rust_shop: Path) -> Path:
+def install(source: Path, language: str, packages: Path, rust_shop: Path) -> Path:
     """Stands in for the page's section "Install", with the installed `packages`. Returns the reader's folder."""
     folder = Path(tempfile.mkdtemp(prefix="tutorial-", dir=packages))
-    files = tutorial_page.read(f"tutorial-{language}").files
+    files = tutorial_page.read(f"tutorial-{language}", source).files
     for name, code in files.items():
         (folder / name).write_text(code)
 
@@ -150,10 +150,10 @@ def install(language: str, packages: Path, rust_shop: Path) -> Path:
     return folder
 
 
-def steps_of(language: str, last_heading: str | None = None) -> list[page.Example]:
+def steps_of(source: Path, language: str, last_heading: str | None = None) -> list[page.Example]:
     """Returns the commands of the common page, followed by those of the language's page."""
-    steps = [step for section in tutorial_page.read("tutorial").sections.values() for step in section]
-    for heading, section in tutorial_page.read(f"tutorial-{language}").sections.items():
+    steps = [step for section in tutorial_page.read("tutorial", source).sections.values() for step in section]
+    for heading, section in tutorial_page.read(f"tutorial-{language}", source).sections.items():
         if heading != "Install":
             steps += section
         if heading == last_heading:
@@ -170,15 +170,19 @@ def buy_in_browser(reader: Reader) -> None:
         raise Failure(f"the purchase in the browser failed\n{reader.logs()}")
 
 
-def check_language(language: str, packages: Path, playground: Playground, rust_shop: Path) -> None:
-    installed = install(language, packages, rust_shop)
-    with new_reader(installed, playground) as reader:
-        reader.follow(steps_of(language))
+def follow_pages(source: Path, language: str, installed: Path, playground: Playground) -> None:
+    with new_reader(source, installed, playground) as reader:
+        reader.follow(steps_of(source, language))
     print(f"ok: the tutorial in {language}", flush=True)
 
+
+def check_language(language: str, packages: Path, playground: Playground, rust_shop: Path) -> None:
+    installed = install(ROOT, language, packages, rust_shop)
+    follow_pages(ROOT, language, installed, playground)
+
     if language == "typescript" or slices.is_whole():
-        with new_reader(installed, playground) as reader:
-            reader.follow(steps_of(language, last_heading="Start the shop"))
+        with new_reader(ROOT, installed, playground) as reader:
+            reader.follow(steps_of(ROOT, language, last_heading="Start the shop"))
             buy_in_browser(reader)
         print(f"ok: the tutorial's shop in {language}, in a browser", flush=True)
 
@@ -197,11 +201,12 @@ def check(languages: list[str], packages: Path, playground: Playground, rust_sho
         list(threads.map(lambda language: check_language(language, packages, playground, rust_shop), languages))
 
 
-def build_rust_shop(folder: Path) -> None:
+def build_rust_shop(source: Path, folder: Path) -> None:
     """Leaves the program `shop` in `folder`. It depends on the client by its path, as on the page."""
-    rust = rust_project()
+    rust = rust_project(source)
     client = crates.CLIENT.replace('version = "*"', f'path = "{ROOT}/client"')
     crates.create_project(folder, crates.TOKIO + client + rust.dependencies, rust.sources)
+    crates.pin_dependencies(folder)
     crates.run(folder, "cargo", "build")
     shutil.copy(crates.TARGET / "debug/shop", folder)
 
@@ -223,7 +228,7 @@ def main() -> None:
         if languages != ["rust"]:
             subprocess.run([ROOT / "scripts/libraries/install", folder], check=True)
         if "rust" in languages:
-            build_rust_shop(folder / "rust")
+            build_rust_shop(ROOT, folder / "rust")
         with Playground(programs, reserved, folder / "data").running("--nodes", 1) as playground:
             check(languages, folder, playground, folder / "rust/shop")
 

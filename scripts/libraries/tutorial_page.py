@@ -15,8 +15,6 @@ from examples.compare import normalised_lines
 from examples.page import CODE_BLOCK, Example
 from harness.errors import Failure
 
-ROOT = Path(__file__).resolve().parents[2]
-
 
 @dataclass(frozen=True)
 class Page:
@@ -26,9 +24,10 @@ class Page:
     sections: dict[str, list[Example]]
 
 
-def read(name: str) -> Page:
+def read(name: str, source: Path) -> Page:
+    """`source` is the checkout, or the unpacked archive of a release."""
     path = f"docs/build/{name}.md"
-    markdown = (ROOT / path).read_text()
+    markdown = (source / path).read_text()
     shown: dict[str, str] = defaultdict(str)
     sections: dict[str, list[Example]] = defaultdict(list)
 
@@ -49,7 +48,7 @@ def read(name: str) -> Page:
             case _:
                 raise Failure(f"{location}: this block would not be checked")
 
-    for source, code in shown.items():
-        if normalised_lines(code) != normalised_lines((ROOT / source).read_text()):
-            raise Failure(f"{path} must show every line of {source}, in order")
-    return Page({Path(source).name: code for source, code in shown.items()}, dict(sections))
+    for file, code in shown.items():
+        if normalised_lines(code) != normalised_lines((source / file).read_text()):
+            raise Failure(f"{path} must show every line of {file}, in order")
+    return Page({Path(file).name: code for file, code in shown.items()}, dict(sections))
