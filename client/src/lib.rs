@@ -1,5 +1,9 @@
 //! Hold and sell seats on a Rowlock cluster. Start at [`engine`], whose [`Engine`](engine::Engine) has all that a shop
-//! needs. [`Client`] has every call of the cluster, and [`retry`] the loop that they need.
+//! needs. [`Client`] has the single calls below it, and those for promotions, waiting rooms and doors. [`retry`] has the
+//! loop that they need.
+//!
+//! **Only what this documentation shows is stable.** The crate also has hidden items, which Rowlock's own programs
+//! use. They carry no promise, and any release may change or remove them.
 //!
 #![cfg_attr(doc, doc = include_str!("../README.md"))]
 //!
@@ -53,7 +57,7 @@ pub mod tls {
 pub mod dependencies {
     pub use {bytes, futures_util, jiff, serde_json, tokio, tonic};
 }
-/// The saga behind [`engine`], for API servers. Not part of the stable API.
+/// The saga behind [`engine`], for API servers.
 #[doc(hidden)]
 pub mod checkout {
     pub use crate::engine::checkout::{
@@ -66,41 +70,43 @@ mod feed;
 mod inventory;
 mod model;
 mod sales;
+#[doc(hidden)]
 pub mod trace;
+#[doc(hidden)]
 pub mod transport;
 
 #[cfg(feature = "plan")]
 #[doc(inline)]
-pub use {
-    self::sales::{imports, plan_changes},
-    rowlock_plan as plan,
-};
+pub use rowlock_plan as plan;
 
-#[doc(hidden)]
-pub use rowlock_zones as zones;
-
-#[doc(inline)]
-pub use self::directory::{
-    accounts, budgets, email_queue, organisations, people, shifts, webhooks,
-};
 pub use self::feed::watch::{Watch, WatchError};
 #[doc(inline)]
-pub use self::feed::{audit, consume, consumers, messages, restores, user_lists};
-#[doc(hidden)]
-pub use self::inventory::shared_attributes;
-#[doc(inline)]
-pub use self::inventory::{attributes, blocked, life, seat_map, terms};
+pub use self::inventory::{attributes, life, seat_map, terms};
 pub use self::model::error::{ConnectError, Error, Refusal, UnavailableCode};
 pub use self::model::principal::{CLUSTER, Principal};
 pub use self::model::types::{Answered, Position};
 #[doc(inline)]
-pub use self::model::{key, load_test, subject, types};
+pub use self::model::{key, subject, types};
 #[doc(inline)]
-pub use self::sales::{
-    buyers, combined, doors, exchange, ledger, money, moves, purchases, queue, refunds, returns,
-    risk, seasons, seat_history, waitlist,
-};
+pub use self::sales::{doors, queue};
 pub use self::transport::client::{Client, Config};
-pub use self::transport::feed_message::SharedBatch;
 #[doc(inline)]
 pub use self::transport::retry;
+
+// Only Rowlock's own programs use the rest.
+#[cfg(feature = "plan")]
+#[doc(hidden)]
+pub use self::sales::{imports, plan_changes};
+#[doc(hidden)]
+pub use {
+    self::directory::{accounts, budgets, email_queue, organisations, people, shifts, webhooks},
+    self::feed::{audit, consume, consumers, messages, restores, user_lists},
+    self::inventory::{blocked, shared_attributes},
+    self::model::load_test,
+    self::sales::{
+        buyers, combined, exchange, ledger, money, moves, purchases, refunds, returns, risk,
+        seasons, seat_history, waitlist,
+    },
+    self::transport::feed_message::SharedBatch,
+    rowlock_zones as zones,
+};

@@ -9,7 +9,7 @@
 use rowlock_client::types::{Event, EventId, VenueId};
 use rowlock_client::{Client, Error, Principal};
 use rowlock_proto::seat_map::SeatMap;
-use rowlock_proto::{ErrorCode, RequestKey, SeatMapHash, Slot, UserId};
+use rowlock_proto::{RequestKey, SeatMapHash, Slot, UserId};
 
 use crate::attributes::keys::event::HALL_FOLLOWED;
 use crate::attributes::keys::hall::CHANGES;
@@ -190,14 +190,6 @@ pub async fn latest_plans(client: &Client, hall: VenueId) -> Result<Option<[Seat
     Box::pin(plans_of(client, hall, change)).await
 }
 
-/// Cluster version 1 has no attributes, and no seasons that would need them.
-fn unless_too_old(written: Result<(), Error>) -> Result<(), Error> {
-    match written {
-        Err(error) if error.code() == Some(ErrorCode::UpgradeNotFinalized) => Ok(()),
-        written => written,
-    }
-}
-
 /// Records a change. The hall must get its new plan afterwards.
 pub async fn record(
     client: &Client,
@@ -211,7 +203,7 @@ pub async fn record(
     for dropped in (first..next).rev().skip(CHANGES_MAX - 1) {
         patch = patch.remove(CHANGES.of(&dropped));
     }
-    unless_too_old(attributes::write(client, HallRecord::of(hall), patch, principal, key).await)
+    attributes::write(client, HallRecord::of(hall), patch, principal, key).await
 }
 
 /// Records the changes that a date has followed, unless its record has them.
@@ -227,7 +219,7 @@ pub async fn record_followed(
         return Ok(());
     }
     let patch = Patch::default().set(HALL_FOLLOWED, followed);
-    unless_too_old(attributes::write(client, date, patch, principal, key).await)
+    attributes::write(client, date, patch, principal, key).await
 }
 
 /// Records that a new date has followed all changes so far, if `map` is still the plan of its hall.

@@ -22,16 +22,7 @@ pub const fn is_running(server: &v1::ApiServer) -> bool {
 pub fn newest(lists: impl IntoIterator<Item = v1::ApiServers>) -> Vec<v1::ApiServer> {
     let mut all: Vec<_> = lists.into_iter().flat_map(|list| list.servers).collect();
     all.sort_by(|one, other| (&one.name, one.age_ms).cmp(&(&other.name, other.age_ms)));
-    all.dedup_by(|older, newest| {
-        let is_same_server = older.name == newest.name;
-
-        // A node of 0.2.0 drops the health from an announcement, so another node's copy supplies it.
-        let is_recent = older.age_ms.saturating_sub(newest.age_ms) <= SILENCE_MS_MAX;
-        if is_same_server && is_recent && older.build == newest.build && newest.health.is_none() {
-            newest.health = older.health.take();
-        }
-        is_same_server
-    });
+    all.dedup_by(|older, newest| older.name == newest.name);
     all
 }
 
@@ -60,23 +51,5 @@ mod tests {
             merge([stale, fresh].map(|servers| v1::ApiServers { servers, fleet: None })),
             [server("a", 5, false)]
         );
-    }
-
-    #[test]
-    fn health_that_an_earlier_node_has_dropped_comes_from_another() {
-        let has_health = |age_ms: u64, build: &str| {
-            let dropped = v1::ApiServer { age_ms: 5, ..Default::default() };
-            let health = Some(v1::ApiServerHealth::default());
-            let whole =
-                v1::ApiServer { age_ms, build: build.to_owned(), health, ..Default::default() };
-
-            let found = newest(
-                [dropped, whole].map(|it| v1::ApiServers { servers: vec![it], fleet: None }),
-            );
-            found[0].health.is_some()
-        };
-        assert!(has_health(7, ""));
-        assert!(!has_health(60_000, ""));
-        assert!(!has_health(7, "another build"));
     }
 }

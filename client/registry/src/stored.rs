@@ -1,4 +1,4 @@
-//! The record in the cluster: JSON, divided among the attributes of one name. It needs cluster version 2.
+//! The record in the cluster: JSON, divided among the attributes of one name.
 
 use anyhow::{Context as _, ensure};
 use rowlock_client::attributes::{AttributePatch, Holder};
@@ -6,7 +6,6 @@ use rowlock_client::key::request_key;
 use rowlock_client::{CLUSTER, Client};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::api_servers::{NAME, NAME_KIND, REMOVED, REVISION};
-use rowlock_proto::version::ClusterVersion;
 
 use crate::record::Record;
 
@@ -39,10 +38,9 @@ impl Stored {
         Ok(Self { record, revision: attributes.parse(REVISION) })
     }
 
-    /// Replaces the record. Returns false if it has changed since it was read. Cluster version 1 stores nothing.
+    /// Replaces the record. Returns false if it has changed since it was read.
     pub async fn replace(&self, client: &Client, record: &Record) -> anyhow::Result<bool> {
-        let shard = client.shard_of(holder().slot());
-        if *record == self.record || client.cluster_version(shard).await? < ClusterVersion::V2 {
+        if *record == self.record {
             return Ok(true);
         }
         let mut patch = AttributePatch::default()

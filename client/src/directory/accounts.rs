@@ -28,6 +28,7 @@ pub struct Rotation {
 }
 
 /// All of these are safe to repeat.
+#[doc(hidden)]
 impl Client {
     /// A user of whom nothing is kept has an empty account.
     pub async fn account(&self, user: UserId) -> Result<Answered<Account>, Error> {

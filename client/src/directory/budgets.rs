@@ -12,12 +12,13 @@ use crate::model::types::Answered;
 use crate::transport::client::Client;
 use crate::transport::wire::{IntoWire, done};
 
+#[doc(hidden)]
 impl Client {
     /// Adds to counters of a seller, all or none. They begin at 0 at midnight UTC. `seller` is `OrganisationId(0)` for
     /// events that belong to no organisation.
     ///
     /// Refused with `RateLimited` if a counter would pass its limit: the refusal's `limit` is the position of that
-    /// charge. Needs cluster version 2.
+    /// charge.
     pub async fn spend_budget(
         &self,
         seller: OrganisationId,

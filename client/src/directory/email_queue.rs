@@ -1,4 +1,4 @@
-//! The queue of emails, which all API servers share. It needs cluster version 3.
+//! The queue of emails, which all API servers share.
 
 use rowlock_proto::v1::command::Kind;
 use rowlock_proto::v1::email_command::Kind as Ask;
@@ -15,6 +15,7 @@ use crate::model::types::Answered;
 use crate::transport::client::Client;
 use crate::transport::wire::{IntoWire, case, done};
 
+#[doc(hidden)]
 impl Client {
     /// Adds an email, or replaces the one with its recipient and id. Refused with `RateLimited` if its shard's queue
     /// would grow past `bytes_max`, or past 64 MiB.

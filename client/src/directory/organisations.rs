@@ -14,7 +14,7 @@ use crate::model::error::Error;
 use crate::model::key;
 use crate::model::principal::{CLUSTER, Principal};
 use crate::model::types::{Answered, Page};
-use crate::transport::calls::{commands, or_default_on_v1};
+use crate::transport::calls::commands;
 use crate::transport::client::Client;
 use crate::transport::wire::{FromWire, IntoWire, case, done};
 
@@ -128,6 +128,7 @@ impl std::fmt::Debug for OrganisationOrder {
     }
 }
 
+#[doc(hidden)]
 impl Client {
     commands! {
         principal: impl Into<Principal>;
@@ -161,11 +162,11 @@ impl Client {
         self.read(organisation.slot(), kind, case!(Found::Organisation)).await
     }
 
-    /// Returns the authors of the invitations, API keys and webhooks that were created from cluster version 3 on.
+    /// Returns the authors of the invitations, API keys and webhooks. Those that were stored without one are left out.
     pub async fn grants(&self, organisation: OrganisationId) -> Result<Vec<Grant>, Error> {
         let query = Query::GetGrants(v1::GetGrants { organisation: organisation.into_wire() });
         let grants = case!(Found::Grants(list) => list.grants);
-        or_default_on_v1(self.read(organisation.slot(), query, grants).await)
+        Ok(self.read(organisation.slot(), query, grants).await?.value)
     }
 
     /// Organisations of one shard by id, after `after`.

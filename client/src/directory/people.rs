@@ -5,7 +5,6 @@
 use rowlock_proto::v1::command::Kind;
 use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
-use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{ErrorCode, TicketId, UserId, v1};
 pub use rowlock_types::access::UserKind;
 use rowlock_types::stored_texts;
@@ -13,7 +12,7 @@ use sha2::{Digest as _, Sha256};
 
 use crate::model::error::Error;
 use crate::model::key;
-use crate::model::types::{Answered, User, UserEntry};
+use crate::model::types::{Answered, UserEntry};
 use crate::transport::client::Client;
 use crate::transport::wire::{FromWire, IntoWire, Malformed, case, done};
 
@@ -50,25 +49,22 @@ fn address_hash(email: &str) -> u128 {
     u128::from_be_bytes(*hash.first_chunk().expect("a hash has 32 bytes"))
 }
 
-/// The name does not say the address, which has to be forgotten with the buyers who gave it. Guests of all versions
+/// The name does not say the address, which has to be forgotten with the buyers who gave it. Stored guests
 /// are found by it, so it never changes.
 fn guest_name(email: &str) -> String {
     format!("guest {:032x}", address_hash(email))
 }
 
-/// True if a command needs a later cluster version. Nodes of earlier releases can't even read it.
-fn is_too_new(error: &Error) -> bool {
-    matches!(error.code(), Some(ErrorCode::UpgradeNotFinalized | ErrorCode::Malformed))
-}
-
 impl Client {
     /// Like [`Self::user`], with the user's kind.
+    #[doc(hidden)]
     pub async fn person(&self, user: UserId) -> Result<Answered<Person>, Error> {
         let query = Query::GetUser(v1::GetUser { user: user.into_wire() });
         self.read(user.slot(), query, case!(Found::User)).await
     }
 
     /// The user that stands for an address; `None`: nothing was bought with it.
+    #[doc(hidden)]
     pub async fn guest(&self, email: &str) -> Result<Option<UserId>, Error> {
         self.user_named(&guest_name(email)).await
     }
@@ -86,20 +82,14 @@ impl Client {
         if let Some(known) = self.guest(email).await? {
             return Ok(Some(known));
         }
-        let name = guest_name(email);
-        // Asking for the cluster version first would cost every guest's purchase a query.
-        let added = match self.add_user(name.clone(), Some(UserKind::Guest)).await {
-            Err(error) if is_too_new(&error) => self.add_user(name, None).await,
-            added => added,
-        };
-        match added {
+        match self.add_user(guest_name(email), UserKind::Guest).await {
             Err(error) if error.code() == Some(ErrorCode::UserNotFound) => Ok(None),
             added => added.map(Some),
         }
     }
 
     /// Creates the user to whom `sender` can transfer this version of a ticket, for an address without an account. A
-    /// repeat returns the same user, also if the cluster's upgrade was finalised in between.
+    /// repeat returns the same user.
     pub async fn add_friend(
         &self,
         ticket: TicketId,
@@ -109,32 +99,22 @@ impl Client {
     ) -> Result<UserId, Error> {
         let address = key::normal_email(address);
         let name = format!("{ticket} {version} {:032x}", address_hash(&address));
-        let legacy_name = stored_texts::friend_name(ticket, version, sender, &address);
 
-        let shard = self.shard_of(key::email_slot(&name));
-        if self.cluster_version(shard).await? < ClusterVersion::V3 {
-            return self.add_user(legacy_name, None).await;
-        }
-
-        match self.user_named(&legacy_name).await? {
-            // If both exist, the legacy user is from a delayed attempt, and its repeat has returned the other.
-            Some(legacy_user) => Ok(self.user_named(&name).await?.unwrap_or(legacy_user)),
-            None => self.add_user(name, Some(UserKind::Friend { sender, address })).await,
+        // Stored friends without a kind have another name, and a repeat of their transfer must find them.
+        let old_name = stored_texts::friend_name(ticket, version, sender, &address);
+        match self.user_named(&old_name).await? {
+            // If both exist, the old user is from a delayed attempt, and its repeat has returned the other.
+            Some(old_user) => Ok(self.user_named(&name).await?.unwrap_or(old_user)),
+            None => self.add_user(name, UserKind::Friend { sender, address }).await,
         }
     }
 
-    /// Returns the user with this name, and creates it if there was none. Without a kind, the name must tell it.
-    async fn add_user(&self, name: String, kind: Option<UserKind>) -> Result<UserId, Error> {
+    /// Returns the user with this name, and creates it if there was none.
+    async fn add_user(&self, name: String, kind: UserKind) -> Result<UserId, Error> {
         let id = key::user_id_for_email(&name);
-        let user = id.into_wire();
-        let command = match kind {
-            Some(kind) => {
-                Kind::AddUser(v1::AddUser { user, name: name.clone(), kind: kind.into_wire() })
-            }
-            None => {
-                Kind::RegisterUser(v1::RegisterUser { user, doc: User::named(&name).into_wire() })
-            }
-        };
+        let (user, kind) = (id.into_wire(), kind.into_wire());
+        let command = Kind::AddUser(v1::AddUser { user, name: name.clone(), kind });
+
         match self.write(id.slot(), id, key::request_key(), command, done).await {
             Ok(_) => Ok(id),
             Err(error) if error.code() == Some(ErrorCode::EmailTaken) => {

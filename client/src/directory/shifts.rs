@@ -44,6 +44,7 @@ pub struct Shift {
     pub end: Option<ShiftEnd>,
 }
 
+#[doc(hidden)]
 impl Client {
     /// Returns what the clerks of a seller took since their first shift. The seller is `OrganisationId(0)` for events
     /// that belong to no organisation.

@@ -12,6 +12,7 @@ use crate::transport::calls::commands;
 use crate::transport::client::Client;
 use crate::transport::wire::{IntoWire, case, done};
 
+#[doc(hidden)]
 impl Client {
     commands! {
         principal: UserId;

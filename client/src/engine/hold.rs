@@ -178,7 +178,7 @@ impl HoldRequest {
 
     /// Gives the order your own number, for [`Order::reference`] and
     /// [`Engine::order_by_reference`](super::Engine::order_by_reference). It is free again if the hold ends unpaid. It is
-    /// never deleted, so keep personal data out of it. Needs cluster version 2.
+    /// never deleted, so keep personal data out of it.
     ///
     /// A reference is unique among the events of one organisation. Those without an organisation count as one, so begin
     /// their references with your shop's name.
@@ -219,7 +219,7 @@ impl HoldRequest {
     }
 
     /// Stores a JSON object of your own with the order, for [`Order::metadata`]. It is never deleted, so keep personal
-    /// data out of it. Needs cluster version 2.
+    /// data out of it.
     ///
     /// ```no_run
     /// # use rowlock_client::engine::*;

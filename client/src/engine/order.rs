@@ -111,10 +111,9 @@ impl Engine {
         if customer != Customer::ANY && found.value.user != customer.into() {
             return Err(Error::refused(ErrorCode::BookingNotFound, ""));
         }
-        let scope = match found.value.related.take() {
-            Some(related) => self.scope_of(&related.details.event).await?,
-            None => self.event(found.value.event).await?.scope,
-        };
+
+        let related = found.value.related.take().expect("the order was read with its event");
+        let scope = self.scope_of(&related.details.event).await?;
         Ok(Order::new(scope, found))
     }
 }

@@ -67,7 +67,7 @@ impl Order {
     }
 
     /// Like [`Self::pay`], with one charge for this order and up to 31 `others` of its customer, in any events. All are
-    /// sold, or none (P11). Each is refunded on its own. Needs cluster version 3.
+    /// sold, or none (P11). Each is refunded on its own.
     ///
     /// ```no_run
     /// # use rowlock_client::engine::*;

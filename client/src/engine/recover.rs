@@ -57,7 +57,7 @@ impl PartialEq for Recovered {
 
 impl Eq for Recovered {}
 
-// Released programs may rely on these. An order shares only its engine, whose state stays valid after a panic.
+// An order shares only its engine, whose state stays valid after a panic.
 impl UnwindSafe for Recovered {}
 impl RefUnwindSafe for Recovered {}
 

@@ -17,8 +17,7 @@ use crate::model::error::Error as CallError;
 use crate::model::key::request_key;
 use crate::model::principal::CLUSTER;
 use crate::model::types::{
-    ClusterVersion, ErrorCode, EventId, EventSpec, EventState, OrganisationId, SeatMapHash, Venue,
-    VenueId,
+    ErrorCode, EventId, EventSpec, EventState, OrganisationId, SeatMapHash, Venue, VenueId,
 };
 use crate::transport::client::Client;
 use crate::transport::retry::Retry;
@@ -170,7 +169,7 @@ pub struct NewEvent {
     /// If true, nothing is sold until [`Client::publish_event`], so that fees or a waiting room can be set first.
     pub is_draft: bool,
     /// If true, `rowlock-api` also sells it to the public, through its own pages and provider. The default is that of
-    /// `soldBy: "api"`, which needs cluster version 3.
+    /// `soldBy: "api"`.
     pub is_public: bool,
 }
 
@@ -312,8 +311,7 @@ impl Engine {
     ///
     /// # Errors
     ///
-    /// - Refused with `venue-not-found`; `invalid` for a date in the past, or a wrong currency, price or hold time;
-    ///   `upgrade-not-finalized` as [`NewEvent::is_public`] says; or
+    /// - Refused with `venue-not-found`; `invalid` for a date in the past, or a wrong currency, price or hold time; or
     ///   `idempotency-key-reused` if the key's event has another name, date, currency or prices.
     /// - [`Error::NotDone`] or [`Error::InDoubt`] if the cluster does not answer.
     pub async fn create_event(
@@ -433,13 +431,6 @@ async fn put_event(client: &Client, id: EventId, venue: VenueId, new: &NewEvent)
         Err(error) if error.code() == Some(ErrorCode::EventNotFound) => {
             if new.starts_at <= SystemTime::now() {
                 return Err(invalid("starts_at is in the past"));
-            }
-            // API servers of earlier releases would sell the event all the same.
-            if !new.is_public
-                && client.cluster_version(client.shard_of(id.slot())).await? < ClusterVersion::V3
-            {
-                let detail = "run `rowctl upgrade finalize`, or set is_public".to_owned();
-                return Err(CallError::refused(ErrorCode::UpgradeNotFinalized, detail));
             }
             client.put_seat_map(id.slot(), &bytes, CLUSTER).await?;
             client.create_event(id, spec, CLUSTER, request_key()).await?;

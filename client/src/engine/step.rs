@@ -38,9 +38,9 @@ pub enum Step {
     Fail { attempt: u32, payment: Option<String>, reason: String },
     /// Records that the refund with this number was paid. `reference` is the provider's id of it.
     Settle { refund: u32, reference: String },
-    /// Records that the provider has accepted the refund, which stays owed. Needs cluster version 4.
+    /// Records that the provider has accepted the refund, which stays owed.
     RefundPending { refund: u32, reference: String },
-    /// Records that the refund has failed, even after `Settle`. It is owed under a new key. Needs cluster version 4.
+    /// Records that the refund has failed, even after `Settle`. It is owed under a new key.
     RefundFailed { refund: u32, reference: String },
 }
 

@@ -39,6 +39,7 @@ pub enum Unverifiable {
     Encoded(u64),
 }
 
+#[doc(hidden)]
 impl Client {
     /// Returns the current head of an event's audit chain, and the number by which its bookings name the event.
     pub async fn audit_head(&self, event: EventId) -> Result<Answered<(AuditHead, u32)>, Error> {

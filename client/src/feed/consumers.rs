@@ -44,6 +44,7 @@ fn lease((number, holder, until_ms): (u64, String, u64)) -> Result<Option<Lease>
     Ok((number != 0).then_some(Lease { number, holder, until_ms }))
 }
 
+#[doc(hidden)]
 impl Client {
     /// Registers a consumer: from then on the shard keeps its feed for it. If `after` is `None`, it begins with the
     /// next change. If it is registered already, nothing changes.

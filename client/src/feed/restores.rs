@@ -18,7 +18,6 @@ use crate::model::key::request_key;
 use crate::model::principal::CLUSTER;
 use crate::model::types::{Answered, RefundDecided};
 use crate::sales::money::money;
-use crate::transport::calls::or_default_on_v1;
 use crate::transport::client::Client;
 use crate::transport::wire::{FromWire, IntoWire, UNEXPECTED, case};
 
@@ -85,6 +84,7 @@ impl Restores {
     }
 }
 
+#[doc(hidden)]
 impl Client {
     /// Returns the restores of an event's shard, with the event's audit head at the last one.
     pub async fn restores(&self, event: EventId) -> Result<Answered<Restores>, Error> {
@@ -119,7 +119,7 @@ impl Client {
     }
 
     /// Replaces an entry of that list, or with `None` appends one, whose number must be the list's length. Returns
-    /// false if somebody else has written that entry meanwhile. Needs cluster version 2.
+    /// false if somebody else has written that entry meanwhile.
     pub async fn put_lost_sale(
         &self,
         old: Option<&LostSale>,
@@ -148,7 +148,7 @@ impl Client {
     }
 
     /// Records a refund of these places that the provider paid and a restore lost. It is owed until it is settled.
-    /// Under a refund policy, the part of the price above `amount` is a return fee. Needs cluster version 2.
+    /// Under a refund policy, the part of the price above `amount` is a return fee.
     ///
     /// Rights: acts as `CLUSTER`; the caller checks who is asking.
     pub async fn record_lost_refund(
@@ -165,7 +165,7 @@ impl Client {
     }
 
     /// Returns the key of the request that created a venue or an event, or that last transferred a ticket. `subject`
-    /// is its id, and `slot` the slot of that id. Returns `None` for a request under cluster version 1.
+    /// is its id, and `slot` the slot of that id. Returns `None` if it was stored without its key.
     pub async fn request_key_of(
         &self,
         slot: Slot,
@@ -177,8 +177,7 @@ impl Client {
             Found::RequestKey(key) => Ok(RequestKey::from_slice(&key)),
             _ => Err(UNEXPECTED),
         };
-        // Only nodes of version 1 don't know the query.
-        or_default_on_v1(self.read(slot, kind, read).await)
+        Ok(self.read(slot, kind, read).await?.value)
     }
 }
 

@@ -8,7 +8,7 @@ pub use rowlock_types::attributes::{AttributePatch, Attributes, Holder};
 
 use crate::model::error::Error;
 use crate::model::principal::Principal;
-use crate::transport::calls::{commands, or_default_on_v1};
+use crate::transport::calls::commands;
 use crate::transport::client::Client;
 use crate::transport::wire::{IntoWire, case, done};
 
@@ -19,7 +19,7 @@ impl Client {
     commands! {
         principal: impl Into<Principal>;
 
-        /// Changes a holder's attributes. Needs cluster version 2.
+        /// Changes a holder's attributes.
         ///
         /// A key has 1 to 64 bytes of `a-z 0-9 . - _`, and a value at most 8,192 bytes. A holder has at most 64 keys,
         /// and 32,768 bytes in all; a booking has 1,024 bytes.
@@ -34,7 +34,6 @@ impl Client {
     /// Returns a holder's attributes. An unknown holder has none.
     pub async fn attributes(&self, holder: Holder) -> Result<Attributes, Error> {
         let query = Ask::GetAttributes(v1::GetAttributes { holder: holder.into_wire() });
-        // Only nodes of version 1 don't know the query, and they have no attributes.
-        or_default_on_v1(self.read(holder.slot(), query, case!(Found::Attributes)).await)
+        Ok(self.read(holder.slot(), query, case!(Found::Attributes)).await?.value)
     }
 }

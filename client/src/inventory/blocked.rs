@@ -40,12 +40,12 @@ pub struct BlockedPlaces {
     pub count: u32,
 }
 
+#[doc(hidden)]
 impl Client {
     commands! {
         principal: UserId;
 
-        /// Takes free seats out of sale, all or none. From cluster version 4, seats that a change of the plan has
-        /// removed keep their reason.
+        /// Takes free seats out of sale, all or none. Seats that a change of the plan has removed keep their reason.
         ///
         /// Rights: the cluster checks none; the caller must.
         pub async fn block_seats(event: EventId, seats: &[u32], reason: &str) -> () {

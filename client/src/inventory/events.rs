@@ -30,6 +30,7 @@ impl Client {
         /// checked than by [`Client::create_event`].
         ///
         /// Rights: the cluster checks none; the caller must.
+        #[doc(hidden)]
         pub async fn update_event(event: EventId, patch: EventPatch) -> () {
             Kind::UpdateEvent(v1::UpdateEvent { event: event.into_wire(), ..patch.into_wire() })
         } => done;
@@ -56,6 +57,7 @@ impl Client {
     }
 
     /// Events of one shard by id, after `after`.
+    #[doc(hidden)]
     pub async fn events_of(
         &self,
         shard: ShardId,
@@ -69,6 +71,7 @@ impl Client {
     }
 
     /// Ids of the events of one shard, those in the archive too, after `after`.
+    #[doc(hidden)]
     pub async fn event_ids_of(
         &self,
         shard: ShardId,
@@ -104,6 +107,7 @@ impl Client {
     }
 
     /// Returns the state of every seat from any replica. It may be stale: `at` says how old it is.
+    #[doc(hidden)]
     pub async fn seats_stale(&self, event: EventId) -> Result<Answered<Seats>, Error> {
         self.seats_with(event, true).await
     }

@@ -58,6 +58,7 @@ impl FromWire<v1::Event> for EventDetails {
     }
 }
 
+#[doc(hidden)]
 impl Client {
     commands! {
         principal: UserId;
@@ -84,8 +85,8 @@ impl Client {
             Kind::EndSales(v1::EndSales { event: event.into_wire() })
         } => done;
 
-        /// Sets the time at which the sale ends by itself; 0: at no set time. From cluster version 2 on, the desk goes
-        /// on selling after it, and a later time reopens a sale that the clock has ended.
+        /// Sets the time at which the sale ends by itself; 0: at no set time. The desk goes on selling after it, and a
+        /// later time reopens a sale that the clock has ended.
         ///
         /// Rights: the cluster checks none; the caller must.
         pub async fn set_sale_end(event: EventId, ends_ms: u64) -> () {
@@ -93,7 +94,7 @@ impl Client {
             Kind::SetSaleEnd(end)
         } => done;
 
-        /// Sets the time at which the desk stops selling; 0: when the event is over. Needs cluster version 2.
+        /// Sets the time at which the desk stops selling; 0: when the event is over.
         ///
         /// Rights: the cluster checks none; the caller must.
         pub async fn set_desk_sale_end(event: EventId, ends_ms: u64) -> () {
@@ -103,8 +104,7 @@ impl Client {
 
         /// Moves the event's date, and gives each day of its capacities a new period. [`Self::update_event`] moves the
         /// days by multiples of 24 hours instead, which is an hour off across a change of daylight saving time. Refused
-        /// with `event-state-conflict` if the event no longer has the date `from_ms`, or has other days. Needs cluster
-        /// version 2.
+        /// with `event-state-conflict` if the event no longer has the date `from_ms`, or has other days.
         ///
         /// Rights: the cluster checks none; the caller must.
         pub async fn reschedule_event(event: EventId, (from_ms, to_ms): (u64, u64), days: Vec<DayMove>) -> () {
@@ -123,8 +123,7 @@ impl Client {
         } => done;
 
         /// Stops all sales now, and cancels the event after `grace_ms`, which is at most [`CANCELLATION_GRACE_MS_MAX`].
-        /// Meanwhile a published event reads as paused, and [`Self::cancel_event`] cancels it at once. Needs cluster
-        /// version 2.
+        /// Meanwhile a published event reads as paused, and [`Self::cancel_event`] cancels it at once.
         ///
         /// Rights: the cluster checks none; the caller must.
         pub async fn schedule_cancellation(event: EventId, grace_ms: u64) -> () {
@@ -142,7 +141,7 @@ impl Client {
 
     /// Marks the cluster as upgraded from version 1, whose programs know only one end of sale. API servers then move
     /// the desk's end with the online one while they are equal; [`Self::set_sale_end`] never does. `rowctl upgrade
-    /// finalize` calls this. Needs cluster version 2.
+    /// finalize` calls this.
     ///
     /// Rights: acts as `CLUSTER`; the caller checks who is asking.
     pub async fn link_sale_ends(&self) -> Result<Answered<()>, Error> {

@@ -20,11 +20,12 @@ impl Client {
 
         /// Gives an event the uploaded map `to`, and blocks the `removed` seats, 10,000 at most. `plan::change` computes
         /// both. Refused with `seat-map-changed` unless the event has the map `from`, with `seat-taken` if a removed seat
-        /// is, and with `prices-in-use` if a booked place changes its category. Needs cluster version 3.
+        /// is, and with `prices-in-use` if a booked place changes its category.
         ///
         /// Prefer `change_plan`, after which the holders of renamed seats get an email.
         ///
         /// Rights: the cluster checks none; the caller must.
+        #[doc(hidden)]
         pub async fn replace_map(event: EventId, from: SeatMapHash, to: SeatMapHash, removed: &[u32]) -> () {
             let (event, from, to) = (event.into_wire(), from.into_wire(), to.into_wire());
             Kind::ReplaceMap(v1::ReplaceMap { event, from, to, removed: removed.to_vec() })

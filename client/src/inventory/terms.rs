@@ -75,6 +75,7 @@ pub struct AccessCode {
 
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
 #[wire(message = EventTerms, except(price_rules))]
+#[non_exhaustive]
 pub struct EventTerms {
     pub limits: Limits,
     /// Fees in force.
@@ -161,6 +162,7 @@ impl Client {
         /// Replaces the limits per order and user, for holds from now on.
         ///
         /// Rights: the cluster checks none; the caller must.
+        #[doc(hidden)]
         pub async fn set_limits(event: EventId, limits: Limits) -> () {
             let ask = v1::SetLimits { event: event.into_wire(), limits: limits.into_wire() };
             terms_command(Ask::SetLimits(ask))
@@ -178,6 +180,7 @@ impl Client {
         /// Sets a price for each category of the map. Places that are held or sold keep their price.
         ///
         /// Rights: the cluster checks none; the caller must.
+        #[doc(hidden)]
         pub async fn reprice(event: EventId, prices: Vec<u64>) -> () {
             let ask = v1::Reprice { event: event.into_wire(), prices };
             terms_command(Ask::Reprice(ask))
@@ -186,6 +189,7 @@ impl Client {
         /// Adds a channel, or moves the times of one.
         ///
         /// Rights: the cluster checks none; the caller must.
+        #[doc(hidden)]
         pub async fn put_channel(event: EventId, channel: Channel) -> () {
             let channel = channel.into_wire();
             let ask = v1::PutChannel { event: event.into_wire(), channel };
@@ -195,6 +199,7 @@ impl Client {
         /// Keeps free seats for a channel, all or none.
         ///
         /// Rights: the cluster checks none; the caller must.
+        #[doc(hidden)]
         pub async fn keep_seats(event: EventId, channel: &str, seats: &[u32]) -> () {
             let channel = channel.to_owned();
             let seats = seats.to_vec();
@@ -205,6 +210,7 @@ impl Client {
         /// Returns kept seats to general sale.
         ///
         /// Rights: the cluster checks none; the caller must.
+        #[doc(hidden)]
         pub async fn free_seats(event: EventId, seats: &[u32]) -> () {
             let ask = v1::FreeSeats { event: event.into_wire(), seats: seats.to_vec() };
             terms_command(Ask::FreeSeats(ask))
@@ -213,6 +219,7 @@ impl Client {
         /// Closes a channel for good, and returns everything allocated to it to general sale.
         ///
         /// Rights: the cluster checks none; the caller must.
+        #[doc(hidden)]
         pub async fn release_channel(event: EventId, channel: &str) -> () {
             let channel = channel.to_owned();
             let ask = v1::ReleaseChannel { event: event.into_wire(), channel };
@@ -222,6 +229,7 @@ impl Client {
         /// Adds access codes for a channel, each for this number of live bookings; 0: any number.
         ///
         /// Rights: the cluster checks none; the caller must.
+        #[doc(hidden)]
         pub async fn add_codes(event: EventId, channel: &str, uses_max: u32, codes: Vec<String>) -> () {
             let channel = channel.to_owned();
             let ask = v1::AddCodes { event: event.into_wire(), channel, uses_max, codes };
@@ -231,6 +239,7 @@ impl Client {
         /// Revokes access codes: they can't be used for further holds. Existing holds and sales stay.
         ///
         /// Rights: the cluster checks none; the caller must.
+        #[doc(hidden)]
         pub async fn revoke_codes(event: EventId, codes: Vec<String>) -> () {
             let ask = v1::RevokeCodes { event: event.into_wire(), codes };
             terms_command(Ask::RevokeCodes(ask))
@@ -264,6 +273,7 @@ impl Client {
         /// Holds several kinds of places, all or none, for somebody with an access code.
         ///
         /// Rights: acts for `principal`, whom the caller must have authenticated.
+        #[doc(hidden)]
         pub async fn hold_with_code(event: EventId, cart: Cart, code: &str) -> Booking {
             let cart = Some(cart.in_event(event));
             let ask = Ask::Hold(v1::HoldWithCode { cart, code: code.to_owned() });
@@ -273,6 +283,7 @@ impl Client {
         /// Sets the taxes from now on; existing bookings keep theirs.
         ///
         /// Rights: the cluster checks none; the caller must.
+        #[doc(hidden)]
         pub async fn set_taxes(event: EventId, taxes: Vec<Tax>) -> () {
             let taxes = taxes.into_wire();
             let ask = v1::SetTaxes { event: event.into_wire(), taxes };
@@ -283,6 +294,7 @@ impl Client {
         /// first. Places that are held or sold keep their type.
         ///
         /// Rights: the cluster checks none; the caller must.
+        #[doc(hidden)]
         pub async fn set_ticket_types(event: EventId, types: Vec<TicketType>) -> () {
             let types = types.into_wire();
             let ask = v1::SetTicketTypes { event: event.into_wire(), types };
@@ -292,6 +304,7 @@ impl Client {
         /// Limits how many tickets of some types may be held or sold together from now on. Refused if more already are.
         ///
         /// Rights: the cluster checks none; the caller must.
+        #[doc(hidden)]
         pub async fn set_capacities(event: EventId, capacities: Vec<Capacity>) -> () {
             let capacities = capacities.into_wire();
             let ask = v1::SetCapacities { event: event.into_wire(), capacities };
@@ -311,9 +324,10 @@ impl Client {
     }
 
     /// Like [`Client::set_taxes`]. The taxes at the ascending indexes `additional` are charged besides the first other
-    /// tax that fits. Needs cluster version 2, unless there are none.
+    /// tax that fits.
     ///
     /// Rights: the cluster checks none; the caller must.
+    #[doc(hidden)]
     pub async fn set_additional_taxes(
         &self,
         event: EventId,
@@ -332,9 +346,10 @@ impl Client {
     }
 
     /// Like [`Client::set_fees`]. The fees at the ascending indexes `waived` are not charged for places that cost
-    /// nothing. Needs cluster version 2, unless there are none.
+    /// nothing.
     ///
     /// Rights: the cluster checks none; the caller must.
+    #[doc(hidden)]
     pub async fn set_waivable_fees(
         &self,
         event: EventId,
@@ -352,9 +367,10 @@ impl Client {
     }
 
     /// Takes all fees off a live hold that was made at the desk; its taxes stay. The caller must have checked that
-    /// `seller` may sell. Safe to repeat. Needs cluster version 2.
+    /// `seller` may sell. Safe to repeat.
     ///
     /// Rights: acts as `CLUSTER`; the caller checks who is asking.
+    #[doc(hidden)]
     pub async fn waive_fees(
         &self,
         id: BookingId,
@@ -367,6 +383,7 @@ impl Client {
     }
 
     /// Like [`Client::terms`], with the options of the taxes and fees.
+    #[doc(hidden)]
     pub async fn terms_with_price_rules(
         &self,
         event: EventId,
@@ -379,12 +396,14 @@ impl Client {
 
     /// Like [`Client::terms`], without the access codes and without the seats that are allocated to each channel. Use
     /// it for prices, fees and ticket types: the seats of a large season make the full terms slow to read.
+    #[doc(hidden)]
     pub async fn terms_summary(&self, event: EventId) -> Result<Answered<EventTerms>, Error> {
         let found = self.terms_summary_with_price_rules(event).await?;
         Ok(found.map(|(terms, _)| terms))
     }
 
     /// Like [`Client::terms_summary`], with the options of the taxes and fees.
+    #[doc(hidden)]
     pub async fn terms_summary_with_price_rules(
         &self,
         event: EventId,

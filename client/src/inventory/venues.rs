@@ -24,6 +24,7 @@ impl Client {
         /// The map must be in the venue's slot ([`Client::put_seat_map`]).
         ///
         /// Rights: the cluster checks none; the caller must.
+        #[doc(hidden)]
         pub async fn put_venue(venue: VenueId, doc: Venue) -> () {
             let doc = doc.into_wire();
             Kind::PutVenue(v1::PutVenue { venue: venue.into_wire(), doc })
@@ -59,6 +60,7 @@ impl Client {
     }
 
     /// Returns whether the shard of `slot` has a seat map.
+    #[doc(hidden)]
     pub async fn has_seat_map(
         &self,
         slot: Slot,
@@ -69,6 +71,7 @@ impl Client {
     }
 
     /// Returns the bytes of a seat map. `slot` is that of a venue or event that refers to the map.
+    #[doc(hidden)]
     pub async fn seat_map(&self, slot: Slot, map: SeatMapHash) -> Result<Vec<u8>, Error> {
         let mut bytes = Vec::new();
         let mut next = 0;
@@ -90,12 +93,14 @@ impl Client {
     }
 
     /// Returns a venue.
+    #[doc(hidden)]
     pub async fn venue(&self, venue: VenueId) -> Result<Answered<VenueEntry>, Error> {
         let kind = Query::GetVenue(v1::GetVenue { venue: venue.into_wire() });
         self.read(venue.slot(), kind, case!(Found::Venue)).await
     }
 
     /// Venues of one shard by id, after `after`.
+    #[doc(hidden)]
     pub async fn venues_of(
         &self,
         shard: ShardId,
@@ -109,6 +114,7 @@ impl Client {
     }
 
     /// Every venue of every shard.
+    #[doc(hidden)]
     pub async fn venues(&self) -> Result<Vec<VenueEntry>, Error> {
         let mut venues = Vec::new();
         for shard in (0..self.shard_count()).map(ShardId) {

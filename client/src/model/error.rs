@@ -21,8 +21,7 @@ pub enum UnavailableCode {
 impl UnavailableCode {
     const ALL: [Self; 4] = [Self::Overloaded, Self::DiskLow, Self::Sealed, Self::Denied];
 
-    /// Returns the start of the error's `reason`. The released variant has no field for the code, so this constant
-    /// stands for it. Released programs compare these texts.
+    /// Returns the start of the error's `reason`. The variant has no field for the code, so this text stands for it.
     pub(crate) const fn reason(self) -> &'static str {
         match self {
             Self::Overloaded => "the shard is overloaded",

@@ -79,7 +79,8 @@ impl Client {
         } => booking;
     }
 
-    /// Returns true if `user` was granted a hold under `key`. Nodes of earlier releases refuse this as `malformed`.
+    /// Returns true if `user` was granted a hold under `key`.
+    #[doc(hidden)]
     pub async fn has_hold(
         &self,
         event: EventId,
@@ -98,6 +99,7 @@ impl Client {
     }
 
     /// Returns the booking with this reference.
+    #[doc(hidden)]
     pub async fn booking_by_locator(
         &self,
         locator: BookingLocator,
@@ -107,6 +109,7 @@ impl Client {
     }
 
     /// Bookings of an event by sequence number, after `after_seq` (0: from the first).
+    #[doc(hidden)]
     pub async fn bookings(
         &self,
         event: EventId,
@@ -120,6 +123,7 @@ impl Client {
     }
 
     /// Every booking of an event.
+    #[doc(hidden)]
     pub async fn all_bookings(&self, event: EventId) -> Result<Vec<Booking>, Error> {
         let mut bookings = Vec::new();
         let mut after_seq = 0;

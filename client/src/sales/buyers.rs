@@ -16,20 +16,19 @@ use crate::model::error::Error;
 use crate::model::principal::Principal;
 use crate::model::types::{Answered, Booking, Buyer, Page};
 use crate::sales::ledger::Ledger;
-use crate::transport::calls::{commands, or_default_on_v1};
+use crate::transport::calls::commands;
 use crate::transport::client::Client;
 use crate::transport::wire::{FromWire, IntoWire, Malformed, UNEXPECTED, case, decode, done};
 
 /// Name in the change feed of the command that [`Client::correct_buyer`] sends.
 pub const CORRECT_COMMAND: &str = "correct-buyer";
 
-/// A booking, and whether it is a desk sale. Later releases add fields.
+/// A booking, and whether it is a desk sale.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Order {
     pub booking: Booking,
-    /// True if it was held at the desk. It then belongs to the event's organiser, and its user is only the clerk. Nodes
-    /// of earlier releases always answer false.
+    /// True if it was held at the desk. It then belongs to the event's organiser, and its user is only the clerk.
     pub desk: bool,
     pub ledger: Box<Ledger>,
     pub access: Box<BookingAccess>,
@@ -71,11 +70,12 @@ impl FromWire<v1::Booking> for Order {
     }
 }
 
+#[doc(hidden)]
 impl Client {
     commands! {
         principal: impl Into<Principal>;
 
-        /// Sets the restrictions on an event's online buyers. Needs cluster version 2.
+        /// Sets the restrictions on an event's online buyers.
         ///
         /// Rights: the cluster checks none; the caller must.
         pub async fn set_buyer_rules(event: EventId, rules: BuyerRules) -> () {
@@ -83,7 +83,7 @@ impl Client {
             Kind::SetBuyerRules(set)
         } => done;
 
-        /// Like [`Self::set_buyer`], for sellers, with a choice for the tickets. Needs cluster version 3.
+        /// Like [`Self::set_buyer`], for sellers, with a choice for the tickets.
         ///
         /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn correct_buyer(id: BookingId, buyer: Buyer, correction: Correction) -> () {
@@ -98,12 +98,10 @@ impl Client {
         self.read(id.slot(), Ask::GetBooking(query), case!(Found::Booking)).await
     }
 
-    /// Like [`Self::order`], with its event and its attributes in [`Order::related`], which saves two queries. Nodes of
-    /// earlier releases leave them out.
+    /// Like [`Self::order`], with its event and its attributes in [`Order::related`], which saves two queries.
     pub async fn order_with_event(&self, id: BookingId) -> Result<Answered<Order>, Error> {
         let query = v1::GetBooking { booking: id.into_wire(), locator: 0, with_event: true };
         self.read(id.slot(), Ask::GetBooking(query), |found| match found {
-            Found::Booking(booking) => decode(booking),
             Found::BookingWithEvent(all) => {
                 let v1::BookingWithEvent { booking, attributes, event } = *all;
                 let details = decode(event.ok_or(UNEXPECTED)?)?;
@@ -140,12 +138,11 @@ impl Client {
     /// Returns the restrictions on an event's online buyers.
     pub async fn buyer_rules(&self, event: EventId) -> Result<BuyerRules, Error> {
         let query = Ask::GetBuyerRules(v1::GetBuyerRules { event: event.into_wire() });
-        // Only nodes of version 1 don't know the query, and they have no such rules.
-        or_default_on_v1(self.read(event.slot(), query, case!(Found::BuyerRules)).await)
+        Ok(self.read(event.slot(), query, case!(Found::BuyerRules)).await?.value)
     }
 
     /// Counts `user`'s hold together with the purchases of guests who gave the address of the user's account. Call it
-    /// before the payment. Safe to repeat. Needs cluster version 2.
+    /// before the payment. Safe to repeat.
     pub async fn note_account_address(
         &self,
         id: BookingId,

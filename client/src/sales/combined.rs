@@ -1,4 +1,4 @@
-//! Pays for several holds at once, or for none of them (P11). All calls need cluster version 3, and are safe to repeat.
+//! Pays for several holds at once, or for none of them (P11). All calls are safe to repeat.
 //!
 //! [`Client::begin_order`] and [`Client::join_parts`] reserve all holds. The first, the lead, is then paid like any
 //! booking, for [`Order::amount_due`]. Anybody may then call [`Client::settle_parts`], also several callers at once. The
@@ -57,6 +57,7 @@ impl Order {
     }
 }
 
+#[doc(hidden)]
 impl Client {
     commands! {
         principal: impl Into<Principal>;

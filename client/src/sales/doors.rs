@@ -4,7 +4,7 @@ use rowlock_proto::v1::command::Kind;
 use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::v1::reply::Kind as Reply;
-use rowlock_proto::{BookingId, ErrorCode, EventId, RequestKey, UserId, v1};
+use rowlock_proto::{BookingId, EventId, RequestKey, UserId, v1};
 pub use rowlock_types::doors::{Attendance, DoorAttendance, RecordedScan, Scan, TicketVisit};
 pub use rowlock_types::{DoorCounts, ScanOutcome};
 
@@ -16,11 +16,6 @@ use crate::transport::wire::{IntoWire, booking, case};
 
 /// Most bookings in one query of visits; the nodes have the same limit.
 const VISITS_BOOKINGS_MAX: usize = 1_000;
-
-/// True if the node has only cluster version 1. Such a node has recorded no visits.
-fn is_unknown_query(error: &Error) -> bool {
-    error.code() == Some(ErrorCode::Malformed)
-}
 
 impl Client {
     commands! {
@@ -36,8 +31,6 @@ impl Client {
 
         /// Checks a visitor out, who may come back. Unlike after [`Client::unredeem_ticket`], the ticket stays used for
         /// refunds, exchanges and transfers. `seen_ms` is the time by the clock of a door that was offline.
-        ///
-        /// Needs cluster version 2.
         ///
         /// Rights: the cluster checks none; the caller must.
         pub async fn check_out_ticket(id: BookingId, place: u32, seen_ms: Option<u64>) -> Booking {
@@ -56,6 +49,7 @@ impl Client {
     }
 
     /// Returns the number of tickets that were admitted, in all and at each door.
+    #[doc(hidden)]
     pub async fn doors(&self, event: EventId) -> Result<Answered<DoorCounts>, Error> {
         let kind = Query::GetDoors(v1::GetDoors { event: event.into_wire() });
         self.read(event.slot(), kind, case!(Found::Doors)).await
@@ -68,17 +62,11 @@ impl Client {
         now_ms: u64,
     ) -> Result<Answered<Attendance>, Error> {
         let query = Query::GetAttendance(v1::GetAttendance { event: event.into_wire(), now_ms });
-        match self.read(event.slot(), query, case!(Found::Attendance)).await {
-            Err(error) if is_unknown_query(&error) => Ok(self.doors(event).await?.map(|counts| {
-                let doors = counts.doors.iter().map(|(door, all)| (door.as_str(), (*all, *all)));
-                Attendance::of_doors(&doors.collect())
-            })),
-            answer => answer,
-        }
+        self.read(event.slot(), query, case!(Found::Attendance)).await
     }
 
-    /// Returns the booking's tickets that were redeemed or checked out under `key`, even if they are void by now. Nodes of
-    /// earlier releases refuse this as `malformed`.
+    /// Returns the booking's tickets that were redeemed or checked out under `key`, even if they are void by now.
+    #[doc(hidden)]
     pub async fn recorded_scans(
         &self,
         id: BookingId,
@@ -90,6 +78,7 @@ impl Client {
     }
 
     /// Returns the last finished visit of each ticket of these bookings, which must be of `event`.
+    #[doc(hidden)]
     pub async fn visits(
         &self,
         event: EventId,
@@ -99,12 +88,9 @@ impl Client {
         for bookings in bookings.chunks(VISITS_BOOKINGS_MAX) {
             let bookings = bookings.to_vec().into_wire();
             let query = Query::ListVisits(v1::ListVisits { event: event.into_wire(), bookings });
-            let found: Result<Answered<Vec<TicketVisit>>, Error> =
-                self.read(event.slot(), query, case!(Found::Visits(all) => all.visits)).await;
-            match found {
-                Err(error) if is_unknown_query(&error) => break,
-                found => visits.extend(found?.value),
-            }
+            let found: Answered<Vec<TicketVisit>> =
+                self.read(event.slot(), query, case!(Found::Visits(all) => all.visits)).await?;
+            visits.extend(found.value);
         }
         Ok(visits)
     }

@@ -35,6 +35,7 @@ pub struct ChangeQuote {
     pub cash_step: u64,
 }
 
+#[doc(hidden)]
 impl Client {
     commands! {
         principal: impl Into<Principal>;
@@ -49,7 +50,7 @@ impl Client {
         } => exchanged;
 
         /// Like [`Self::exchange_places`]. A date of a paid season ticket may also take seats that these channels of
-        /// other seasons keep. Needs cluster version 4.
+        /// other seasons keep.
         ///
         /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn exchange_with_shared_seats(id: BookingId, event: EventId, order: ExchangeOrder, channels: Vec<String>) -> Exchanged {
@@ -61,7 +62,7 @@ impl Client {
 
     /// Returns the money of an exchange of sold places, or with an empty cart that of their refund. With `by_customer`,
     /// the booking's refund policy applies. It does not check that the new places are free, and refuses best available
-    /// seats. Nodes of earlier releases answer `malformed`.
+    /// seats.
     pub async fn quote_change(
         &self,
         id: BookingId,

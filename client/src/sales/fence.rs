@@ -12,6 +12,7 @@ use crate::sales::money::money;
 use crate::transport::client::Client;
 use crate::transport::wire::{IntoWire, booking};
 
+#[doc(hidden)]
 impl Client {
     /// Sends the command of a step. Returns its result, and the order if the reply has it. Not part of the stable API.
     #[doc(hidden)]

@@ -3,7 +3,7 @@
 use rowlock_proto::v1::command::Kind;
 use rowlock_proto::v1::money_command::Kind as Deed;
 use rowlock_proto::v1::reply::Kind as Reply;
-use rowlock_proto::{ErrorCode, RequestKey, v1};
+use rowlock_proto::{RequestKey, v1};
 
 use crate::model::error::Error;
 use crate::model::types::{Answered, Booking, Buyer};
@@ -12,8 +12,9 @@ use crate::sales::money::{DirectSale, money};
 use crate::transport::client::Client;
 use crate::transport::wire::{IntoWire as _, Unreadable, booking};
 
+#[doc(hidden)]
 impl Client {
-    /// Like [`Self::confirm_direct`], as the hold's user. From cluster version 3 on, it is refused with
+    /// Like [`Self::confirm_direct`], as the hold's user. It is refused with
     /// `booking-state-conflict` if the places, ticket types or buyer are no longer those of `hold`.
     pub async fn confirm_unchanged(
         &self,
@@ -28,7 +29,7 @@ impl Client {
         Box::pin(self.if_held(hold, Some(contents), key, kind, booking)).await
     }
 
-    /// Like [`Self::exchange_places`], as the hold's user. From cluster version 3 on, it is refused with
+    /// Like [`Self::exchange_places`], as the hold's user. It is refused with
     /// `booking-state-conflict` if the hold is paid by now.
     pub async fn exchange_if_held(
         &self,
@@ -40,7 +41,7 @@ impl Client {
             .await
     }
 
-    /// Like [`Self::set_buyer`], as the hold's user. From cluster version 3 on, a change is refused with
+    /// Like [`Self::set_buyer`], as the hold's user. A change is refused with
     /// `payment-in-progress` or `booking-state-conflict` if the hold is in payment or paid by now.
     pub async fn set_buyer_if_held(
         &self,
@@ -60,21 +61,8 @@ impl Client {
         kind: Kind,
         read: fn(Reply) -> Result<T, Unreadable>,
     ) -> Result<Answered<T>, Error> {
-        let send = |kind| self.write(hold.id.slot(), hold.user, key, kind, read);
-        let command =
-            Some(Box::new(v1::Command { kind: Some(kind.clone()), ..v1::Command::default() }));
-
-        match send(Kind::IfHeld(Box::new(v1::IfHeld { contents, command }))).await {
-            // Nodes of earlier releases can't decode the condition.
-            Err(error)
-                if matches!(
-                    error.code(),
-                    Some(ErrorCode::UpgradeNotFinalized | ErrorCode::Malformed)
-                ) => {}
-            answer => return answer,
-        }
-
-        // Before cluster version 3, the command is sent without its condition.
-        send(kind).await
+        let command = Some(Box::new(v1::Command { kind: Some(kind), ..v1::Command::default() }));
+        let guarded = Kind::IfHeld(Box::new(v1::IfHeld { contents, command }));
+        self.write(hold.id.slot(), hold.user, key, guarded, read).await
     }
 }

@@ -33,7 +33,7 @@ pub struct Ledger {
     /// Amount that the booking's tax lines count more than once, since several taxes apply to it.
     pub tax_overlap: u64,
     pub shares: Vec<Share>,
-    /// One for each refund that was decided under cluster version 3 or later.
+    /// One for each refund, except for those that were stored without it.
     pub refund_details: Vec<RefundDetail>,
     /// The move onto this booking, and those away from it.
     pub moves: Vec<Move>,
@@ -92,7 +92,7 @@ pub struct Share {
     pub kept: u64,
     /// Value of the places that were refunded.
     pub returned: u64,
-    /// Number of the places whose value is `returned`. Nodes of earlier releases say 0.
+    /// Number of the places whose value is `returned`.
     pub returned_places: u32,
 }
 
@@ -130,6 +130,7 @@ fn with_ledger(mut booking: v1::Booking) -> Result<(Booking, Ledger), Unreadable
     Ok((decode(booking)?, ledger))
 }
 
+#[doc(hidden)]
 impl Client {
     /// Like [`Client::booking`], with the details of the booking's money.
     pub async fn booking_with_ledger(

@@ -20,6 +20,7 @@ use crate::transport::calls::commands;
 use crate::transport::client::Client;
 use crate::transport::wire::{IntoWire, booking, case, done};
 
+#[doc(hidden)]
 impl Client {
     commands! {
         principal: impl Into<Principal>;
@@ -49,7 +50,7 @@ impl Client {
 
         /// Lets the refunds of one booking deduct a chargeback that another one records. Send it to `shift.from`, which
         /// gives what it can. Then send the shift that its ledger lists to `shift.to`, and again after a reversal. It is
-        /// safe to repeat, and needs cluster version 4.
+        /// safe to repeat.
         ///
         /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn shift_chargeback(id: BookingId, shift: ChargebackShift) -> Booking {
@@ -71,7 +72,7 @@ impl Client {
 
         /// Reports an open attempt that the caller can't finish. The feed has one
         /// [`PaymentUnresolved`](crate::types::ChangeDetail::PaymentUnresolved) for it, whatever the keys. Refused with
-        /// `payment-fenced` if the attempt has ended or has no intent. Needs cluster version 3.
+        /// `payment-fenced` if the attempt has ended or has no intent.
         ///
         /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn report_unresolved_payment(id: BookingId, attempt: u32) -> () {

@@ -1,5 +1,4 @@
-//! Moves tickets to another date. All calls need a seller's principal, and are safe to repeat. The shards of both dates
-//! must have cluster version 3 before a move begins.
+//! Moves tickets to another date. All calls need a seller's principal, and are safe to repeat.
 //!
 //! [`Client::begin_move`] stores a plan in the new hold, and [`Client::finish_move`] carries it out. Anybody may finish
 //! a move that [`Order::pending_move`] shows, also several callers at once.
@@ -62,6 +61,7 @@ impl Order {
     }
 }
 
+#[doc(hidden)]
 impl Client {
     commands! {
         principal: impl Into<Principal>;
@@ -74,7 +74,7 @@ impl Client {
         } => case!(Reply::Booking);
 
         /// Like [`Client::begin_move`], and lowers the hold's price by what refunds of an amount have taken off the old
-        /// places, as [`Client::quote_return`] reports it. Needs cluster version 4.
+        /// places, as [`Client::quote_return`] reports it.
         ///
         /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn begin_reduced_move(id: BookingId, plan: MovePlan, reduction: u64) -> Order {

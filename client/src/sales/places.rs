@@ -28,6 +28,7 @@ impl Client {
         /// Extends the hold to the event's full hold time, counted from now. A hold can be extended only once.
         ///
         /// Rights: the cluster accepts only the booking's user and `CLUSTER`.
+        #[doc(hidden)]
         pub async fn extend_hold(id: BookingId) -> Booking {
             Kind::ExtendHold(v1::ExtendHold { booking: id.into_wire() })
         } => booking;
@@ -36,6 +37,7 @@ impl Client {
         /// other places is refused.
         ///
         /// Rights: the cluster accepts only the booking's user and `CLUSTER`.
+        #[doc(hidden)]
         pub async fn release_places(id: BookingId, places: &[u32]) -> Booking {
             let places = places.to_vec();
             Kind::ReleasePlaces(v1::ReleasePlaces { booking: id.into_wire(), places })
@@ -44,6 +46,7 @@ impl Client {
         /// Transfers the ticket of a place to another user. `version` is that of the holder's ticket.
         ///
         /// Rights: the cluster accepts only the ticket's holder and `CLUSTER`.
+        #[doc(hidden)]
         pub async fn transfer_ticket(id: BookingId, place: u32, version: u32, to: UserId) -> Booking {
             let to = to.into_wire();
             let ticket = v1::TransferTicket { booking: id.into_wire(), place, version, to };
@@ -75,6 +78,7 @@ impl Client {
         /// The same key with a different request is refused.
         ///
         /// Rights: the cluster accepts `CLUSTER` and also the booking's user, so check that a seller is asking.
+        #[doc(hidden)]
         pub async fn refund_places(id: BookingId, named: Named<'_>, reason: &str, block: bool) -> RefundDecided {
             let places = named.places.to_vec();
             let seats = named.seats.to_vec();
@@ -98,6 +102,7 @@ impl Client {
     /// the feed. Safe to repeat.
     ///
     /// Rights: the cluster accepts only the booking's user and `CLUSTER`.
+    #[doc(hidden)]
     pub async fn set_buyer(
         &self,
         id: BookingId,

@@ -1,4 +1,4 @@
-//! Changes the seating plan of an event that may have sold tickets. Needs cluster version 3.
+//! Changes the seating plan of an event that may have sold tickets.
 //!
 //! [`Client::preview_plan`] lists the bookings that a [`PlanChange`] affects, and [`Client::change_plan`] makes it.
 
@@ -13,7 +13,7 @@ use super::plan_refusals::{Conflict, Sales, needs_bookings, refusal};
 use crate::inventory::shared_attributes;
 use crate::model::error::{Error, Refusal};
 use crate::model::key::request_key;
-use crate::model::types::{Answered, ClusterVersion, Event, SeatMapHash};
+use crate::model::types::{Answered, Event, SeatMapHash};
 use crate::transport::client::Client;
 
 /// Name in the feed of the command that changes a plan.
@@ -121,6 +121,7 @@ fn is_open_renewal(order: &Order) -> bool {
     order.state == BookingState::Held && order.ledger.season.as_ref().is_some_and(|it| it.renewal)
 }
 
+#[doc(hidden)]
 impl Client {
     /// Returns the seats that changes of the plan have removed. They are still in the map, and blocked.
     pub async fn removed_seats(&self, event: EventId) -> Result<BTreeSet<u32>, Error> {
@@ -162,10 +163,6 @@ impl Client {
             );
             let limit = SEATS_MAX as u64;
             refusals.push(Refusal { limit, ..refusal(ErrorCode::TooManySeats, detail) });
-        }
-        if self.cluster_version(self.shard_of(event.id.slot())).await? < ClusterVersion::V3 {
-            let detail = "a change of plan needs cluster version 3; finalize the upgrade first";
-            refusals.push(refusal(ErrorCode::UpgradeNotFinalized, detail));
         }
         let [removed, recategorised] = [Effect::Removed, Effect::Recategorised].map(|effect| {
             let seats = affected.iter().filter(|it| it.effect == effect);

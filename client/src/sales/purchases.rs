@@ -4,7 +4,7 @@
 //! [`Client::follow_change`], and [`Client::finish_change`] ends it. Anybody may finish a change that
 //! [`Order::pending_change`] shows, also several callers at once; API servers do so by themselves.
 //!
-//! All commands need cluster version 4 and a seller's principal, and are safe to repeat.
+//! All commands need a seller's principal, and are safe to repeat.
 
 use rowlock_proto::v1::command::Kind;
 use rowlock_proto::v1::purchase_command::Kind as Step;
@@ -53,6 +53,7 @@ fn command(step: Step) -> Kind {
     Kind::Purchase(v1::PurchaseCommand { kind: Some(step) })
 }
 
+#[doc(hidden)]
 impl Client {
     commands! {
         principal: impl Into<Principal>;
@@ -98,8 +99,7 @@ impl Client {
         } => case!(Reply::Booking);
     }
 
-    /// Returns the roots in a shard that have a pending change, at most 1,000. Nodes of earlier releases refuse the query
-    /// as `malformed`.
+    /// Returns the roots in a shard that have a pending change, at most 1,000.
     pub async fn pending_changes(&self, shard: ShardId) -> Result<Answered<Vec<BookingId>>, Error> {
         let query = Ask::ListPendingChanges(v1::ListPendingChanges {});
         let roots = case!(Found::PendingChanges(list) => list.roots);
@@ -107,7 +107,7 @@ impl Client {
     }
 
     /// Returns the bookings of an event that have or had any of these season cards, the oldest first. There may be 1,000
-    /// hashes. Nodes of earlier releases refuse the query as `malformed`.
+    /// hashes.
     pub async fn orders_with_cards(
         &self,
         event: EventId,

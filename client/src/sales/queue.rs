@@ -20,6 +20,7 @@ use crate::transport::wire::{FromWire, IntoWire, case, done};
 
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
 #[wire(message = Queue)]
+#[non_exhaustive]
 pub struct Queue {
     pub event: EventId,
     pub rules: QueueRules,

@@ -1,4 +1,4 @@
-//! Refunds of an amount, of used tickets, and with another tender, which need cluster version 2 and the cluster's own
+//! Refunds of an amount, of used tickets, and with another tender, which need the cluster's own
 //! principal; and reports of refunds that are pending or have failed.
 
 use rowlock_proto::v1::money_command::Kind as Deed;
@@ -35,6 +35,7 @@ fn desk_payment((tender, reference): (Tender, String)) -> v1::DeskPayment {
     v1::DeskPayment { tender: tender.into_wire(), reference }
 }
 
+#[doc(hidden)]
 impl Client {
     commands! {
         principal: impl Into<Principal>;
@@ -58,8 +59,7 @@ impl Client {
         } => booking;
 
         /// Records that the provider's attempt `reference` to pay a refund is pending, or has failed. The order's
-        /// [`Ledger`](crate::ledger::Ledger) lists the attempts, and has the key for the next one. It is safe to repeat,
-        /// and needs cluster version 4.
+        /// [`Ledger`](crate::ledger::Ledger) lists the attempts, and has the key for the next one. It is safe to repeat.
         ///
         /// A pending refund stays owed. It is refused with `booking-state-conflict` if another attempt is pending or has
         /// settled the refund. A failed refund is owed again, also if this attempt had settled it, but nothing changes if

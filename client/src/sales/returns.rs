@@ -24,10 +24,11 @@ pub struct ReturnQuote {
     /// The refund, after the fee.
     pub amount: u64,
     pub fee: u64,
-    /// What refunds of an amount have taken off the price of these places. Nodes of earlier releases say 0.
+    /// What refunds of an amount have taken off the price of these places.
     pub reduction: u64,
 }
 
+#[doc(hidden)]
 impl Client {
     commands! {
         principal: UserId;
@@ -54,7 +55,7 @@ impl Client {
     }
 
     /// Returns what [`Self::return_places`] would refund for these places; no places stand for all. It does not check
-    /// that they can be returned now. Nodes of earlier releases answer `malformed`.
+    /// that they can be returned now.
     pub async fn quote_return(
         &self,
         id: BookingId,

@@ -28,6 +28,7 @@ fn command(kind: Risk) -> Kind {
     Kind::Risk(v1::RiskCommand { kind: Some(kind) })
 }
 
+#[doc(hidden)]
 impl Client {
     commands! {
         principal: impl Into<Principal>;
@@ -43,7 +44,7 @@ impl Client {
 
         /// Records the verdict on an order. Safe to repeat, and can be reversed.
         ///
-        /// To reject an order, refund it first under the same key. From cluster version 4, that gives its refund the
+        /// To reject an order, refund it first under the same key. That gives its refund the
         /// kind `Rejection`.
         ///
         /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.

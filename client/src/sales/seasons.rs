@@ -1,4 +1,4 @@
-//! Holds at a season's prices, which can only be paid together. Commands need cluster version 3.
+//! Holds at a season's prices, which can only be paid together.
 //!
 //! Hold the first date, then the others with it as their lead, and call [`Client::link_season`]. Then pay for them as in
 //! [`combined`](super::combined).
@@ -34,6 +34,7 @@ fn hold_message(event: EventId, hold: SeasonHold) -> v1::HoldForSeason {
     v1::HoldForSeason { event, user, desk, channel, prices, until_ms, buyer, date }
 }
 
+#[doc(hidden)]
 impl Client {
     commands! {
         principal: impl Into<Principal>;
@@ -46,7 +47,6 @@ impl Client {
         } => case!(Reply::Booking);
 
         /// Like [`Client::hold_for_season`], with ticket types or other seasons' kept seats. Either call repeats the other.
-        /// Needs cluster version 4.
         ///
         /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn hold_for_season_with(event: EventId, hold: SeasonHold, options: SeasonOptions) -> Order {
@@ -54,7 +54,7 @@ impl Client {
             Kind::HoldForSeasonWith(v1::HoldForSeasonWith { event: event.into_wire(), hold, options })
         } => case!(Reply::Booking);
 
-        /// Gives each place of an unpaid date a ticket type and a price. Needs cluster version 4.
+        /// Gives each place of an unpaid date a ticket type and a price.
         ///
         /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn set_season_types(id: BookingId, types: Vec<TypedPrice>) -> Order {
@@ -70,7 +70,7 @@ impl Client {
         } => case!(Reply::Booking);
 
         /// Changes one date of an unpaid renewal. Amend the lead, then its parts, and call [`Client::link_season`] again:
-        /// until then it can't be paid. Needs cluster version 4.
+        /// until then it can't be paid.
         ///
         /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn amend_season_hold(id: BookingId, amendment: SeasonAmendment) -> Order {

@@ -10,6 +10,7 @@ use crate::model::types::Answered;
 use crate::transport::client::Client;
 use crate::transport::wire::{IntoWire, case};
 
+#[doc(hidden)]
 impl Client {
     /// Returns a page of the bookings of some seats, oldest first. Begin with an `after_seq` of 0, and continue
     /// with [`SeatHistory::next`], also after an empty page. Unpaid holds are forgotten a day after they end.

@@ -66,6 +66,7 @@ pub struct WaiterPage {
     pub next: Option<u32>,
 }
 
+#[doc(hidden)]
 impl Client {
     commands! {
         principal: UserId;

@@ -10,7 +10,7 @@ use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::v1::reply::Kind as Reply;
 use rowlock_proto::version::ClusterVersion;
-use rowlock_proto::{ErrorCode, RequestKey, ShardId, Slot, v1};
+use rowlock_proto::{RequestKey, ShardId, Slot, v1};
 
 use crate::model::error::Error;
 use crate::model::principal::Principal;
@@ -47,6 +47,7 @@ macro_rules! commands {
 }
 pub(crate) use commands;
 
+#[doc(hidden)]
 impl Client {
     /// Returns how much one shard holds.
     pub async fn stats(&self, shard: ShardId) -> Result<Answered<ShardStats>, Error> {
@@ -62,14 +63,7 @@ impl Client {
             Found::ClusterVersion(number) => Ok(ClusterVersion::of(number)),
             _ => Err(UNEXPECTED),
         };
-        match self.read(self.slot_of(shard)?, kind, read).await {
-            Ok(answered) => Ok(answered.value),
-            // Only nodes of version 1 don't know the query.
-            Err(Error::Refused(refusal)) if refusal.code == ErrorCode::Malformed => {
-                Ok(ClusterVersion::V1)
-            }
-            Err(error) => Err(error),
-        }
+        Ok(self.read(self.slot_of(shard)?, kind, read).await?.value)
     }
 
     pub(crate) fn slot_of(&self, shard: ShardId) -> Result<Slot, Error> {
@@ -225,13 +219,5 @@ impl Client {
             Err(Error::Unknown | Error::Unavailable { .. }) => true,
         };
         if is_final { unconfirmed } else { ask(query.clone()).await }
-    }
-}
-
-/// Returns the value of a query that is newer than cluster version 1, or the default if the node does not know it.
-pub(crate) fn or_default_on_v1<T: Default>(answer: Result<Answered<T>, Error>) -> Result<T, Error> {
-    match answer {
-        Err(error) if error.code() == Some(ErrorCode::Malformed) => Ok(T::default()),
-        answer => Ok(answer?.value),
     }
 }

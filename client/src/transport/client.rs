@@ -180,6 +180,7 @@ impl Client {
     }
 
     /// Reaches nodes by `transport`. All random choices of the client follow from `seed`.
+    #[doc(hidden)]
     pub async fn over(
         transport: Arc<dyn Transport>,
         config: Config,
@@ -246,17 +247,20 @@ impl Client {
     /// The same client with commands that are steps of `attempt`, or with `None` of no request. Its clones keep the
     /// attempt, so give work that outlives the request a client without one.
     #[must_use]
+    #[doc(hidden)]
     pub fn for_attempt(&self, attempt: Option<Attempt>) -> Self {
         Self { attempt, ..self.clone() }
     }
 
     /// Returns the attempt that [`Self::for_attempt`] gave this client.
+    #[doc(hidden)]
     pub const fn attempt(&self) -> Option<&Attempt> {
         self.attempt.as_ref()
     }
 
     /// Returns the time since this client, or a clone of it, last changed something in `slot`; `None`: never. An
     /// answer from [`Self::from_replicas`] that is no older includes that change.
+    #[doc(hidden)]
     pub fn since_write(&self, slot: Slot) -> Option<Duration> {
         self.inner.freshness.since_write(slot)
     }
@@ -281,6 +285,7 @@ impl Client {
     }
 
     /// The map as it is cached here.
+    #[doc(hidden)]
     pub fn map(&self) -> ClusterMap {
         let map = self.shard_map();
         let mut cluster = [0; 16];
@@ -309,6 +314,7 @@ impl Client {
     }
 
     /// Returns when the certificates expire that this client shows and trusts. `None`: it has no TLS.
+    #[doc(hidden)]
     pub fn certificate_expiry(&self) -> Option<Expiry> {
         match &self.inner.way {
             Way::Streams(tls) => tls.as_ref().map(Tls::expiry),

@@ -3,7 +3,6 @@
 //! Begin an [`Attempt`] for each arrival, do the work with the client that [`Client::for_attempt`] returns, and finish the
 //! attempt before you report success. The shards skip a command that another attempt has applied with the same key or
 //! content, and remember a request for a day.
-//! Until cluster version 3 is in force, commands are sent as they are, and nothing is remembered.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -59,19 +58,7 @@ impl Attempt {
         let id = RequestId::new(home, request).0.into_wire();
         let query = Query::GetRequest(v1::GetRequest { request: id });
         let found = client.read::<RequestProgress>(home, query, case!(Found::Request)).await;
-        let earlier = match found {
-            Ok(found) => found.value,
-            // Nodes of earlier releases don't know the query.
-            Err(error)
-                if matches!(
-                    error.code(),
-                    Some(ErrorCode::Malformed | ErrorCode::UpgradeNotFinalized)
-                ) =>
-            {
-                return Ok(Self::unrecorded());
-            }
-            Err(error) => return Err(error),
-        };
+        let earlier = found?.value;
 
         let record = Record {
             request,
@@ -221,32 +208,23 @@ impl Record {
         &self,
         client: &Client,
         slot: Slot,
-        command: v1::Command,
+        mut command: v1::Command,
     ) -> Result<(Decided, Position), Error> {
         self.slots().insert(slot);
         self.keys().insert(command.key.to_vec());
 
-        let mut outer = command.clone();
-        let inner = v1::Command { kind: outer.kind.take(), ..v1::Command::default() };
-        outer.kind = Some(Kind::RequestStep(Box::new(v1::RequestStep {
+        let inner = v1::Command { kind: command.kind.take(), ..v1::Command::default() };
+        command.kind = Some(Kind::RequestStep(Box::new(v1::RequestStep {
             request: RequestId::new(slot, self.request).0.into_wire(),
             attempt: self.number,
             is_replay: self.is_replay(),
             command: Some(Box::new(inner)),
         })));
 
-        let answer = client.call(slot, &v1::call::Body::Command(outer)).await;
-        let code = answer.as_ref().err().and_then(Error::code);
-        if code == Some(ErrorCode::RequestFinished) {
+        let answer = client.call(slot, &v1::call::Body::Command(command)).await;
+        if answer.as_ref().err().and_then(Error::code) == Some(ErrorCode::RequestFinished) {
             self.is_replay.store(true, Ordering::Relaxed);
         }
-
-        // Shards are finalised one by one, so this one may be behind the home slot's.
-        if code != Some(ErrorCode::UpgradeNotFinalized) || self.is_replay() {
-            return answer;
-        }
-
-        // Before cluster version 3, a shard takes only the plain command.
-        client.call(slot, &v1::call::Body::Command(command)).await
+        answer
     }
 }

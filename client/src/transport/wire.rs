@@ -1,7 +1,7 @@
 //! Reads nodes' answers. The types derive their conversions; see `rowlock_proto::wire`.
 //!
 //! Types that are the same in the core come from `rowlock_types`. The others are defined in this crate, because their
-//! released fields differ: a number is wider, a currency or a name is a `String`, fields have other names or another
+//! fields differ: a number is wider, a currency or a name is a `String`, fields have other names or another
 //! order, or the core's type has fields that are never sent. `AuditHead` mirrors a record of the store.
 //!
 //! A node's message that this client can't read is an [`Unreadable`]: the node speaks another version, and guessing

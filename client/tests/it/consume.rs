@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use rowlock_client::consume::{Consumer, Handle};
 use rowlock_client::types::{Change, ErrorCode, ShardId};
+use rowlock_proto::failure::FailureCode;
 use rowlock_proto::v1;
 use rowlock_proto::v1::consumer_command::Kind;
 use tokio::sync::mpsc;
@@ -77,7 +78,9 @@ fn scripts_of(board: &Arc<Mutex<Board>>, together: usize) -> Scripts {
     Scripts {
         feed: Box::new(move |request| {
             if request.after < feed.lock().unwrap().floor {
-                return Err(Status::failed_precondition("compacted"));
+                return Err(
+                    FailureCode::FeedCompacted.attach(Status::failed_precondition("compacted"))
+                );
             }
             let change = |revision| v1::Change { revision, ..v1::Change::default() };
             let changes: Vec<_> = (request.after + 1..=NEWEST).map(change).collect();

@@ -3,8 +3,9 @@
 
 mod calls;
 mod consume;
+mod decoded_changes;
+mod engine_documentation;
 mod fake;
-mod public_api;
 mod replicas;
 mod user_lists;
 mod watch;

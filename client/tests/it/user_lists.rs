@@ -291,7 +291,7 @@ async fn what_changed_while_nobody_followed_is_read_from_the_state() {
 }
 
 #[tokio::test]
-async fn removing_a_clerk_hides_the_rows_that_an_earlier_release_wrote_for_desk_sales() {
+async fn removing_a_clerk_hides_the_stored_rows_of_their_desk_sales() {
     let id = BookingId::new(BookingLocator::new(Slot::new(5).unwrap(), 1, 1).unwrap(), 1);
     let bookings = BTreeMap::from([(raw(id.0), booking(id, ANNA))]);
     let board = Arc::new(Mutex::new(Board { revision: 50, bookings, ..Board::default() }));

@@ -5,6 +5,7 @@ use futures_util::StreamExt as _;
 use rowlock_client::transport::{Broken, Carried, Feed, Transport};
 use rowlock_client::types::ShardId;
 use rowlock_client::{Client, Config, Watch, WatchError};
+use rowlock_proto::failure::FailureCode;
 use rowlock_proto::v1;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::Instant;
@@ -51,7 +52,8 @@ async fn feed_finds_a_shard_whose_known_nodes_are_all_gone() {
 #[tokio::test]
 async fn a_compacted_feed_says_from_where_it_can_be_had() {
     let client = fake::cluster(vec![scripts(|_| {
-        let mut status = Status::failed_precondition("compacted");
+        let mut status =
+            FailureCode::FeedCompacted.attach(Status::failed_precondition("compacted"));
         status.metadata_mut().insert("rowlock-oldest-revision", 77_u64.into());
         Err(status)
     })])
@@ -62,7 +64,9 @@ async fn a_compacted_feed_says_from_where_it_can_be_had() {
 
 #[tokio::test]
 async fn a_feed_is_not_compacted_while_a_replica_that_is_away_may_have_it() {
-    let without = scripts(|_| Err(Status::failed_precondition("compacted")));
+    let without = scripts(|_| {
+        Err(FailureCode::FeedCompacted.attach(Status::failed_precondition("compacted")))
+    });
     let mut away = 3;
     let with = scripts(move |_| {
         away -= 1;

@@ -8,8 +8,8 @@
 //! variants. Renaming them is safe, and so is a new last variant. Any other change needs a frozen copy of the old
 //! layout in the core's `codec/v1.rs` first.
 //!
-//! The client re-exports many of these types, so their names, fields, traits and `Debug` output are its public API;
-//! `client/tests/it/public_api` lists them. Their methods for the core are `#[doc(hidden)]`.
+//! The client re-exports many of these types, so their names, fields, traits and `Debug` output are its public API.
+//! Their methods for the core are `#[doc(hidden)]`.
 
 #![deny(clippy::float_arithmetic, clippy::indexing_slicing, clippy::wildcard_enum_match_arm)]
 

@@ -1,4 +1,4 @@
-//! Conversions between values and their stored texts. Earlier releases read these texts, so they never change.
+//! Conversions between values and their stored texts. These texts are a stored format, so they never change.
 
 use std::fmt::Display;
 use std::str::FromStr;
@@ -37,7 +37,7 @@ fn join(items: impl Iterator<Item = String>) -> String {
     Vec::from_iter(items).join(" ")
 }
 
-// Any text sets these two flags, as it does in earlier releases.
+// Any stored text sets these two flags.
 pub(super) const TRUE: Encoding<()> =
     Encoding { encode: |()| shared_attributes::TRUE.to_owned(), decode: |_| Some(()) };
 pub(super) const ONE: Encoding<()> = Encoding { encode: |()| "1".to_owned(), decode: |_| Some(()) };
@@ -195,7 +195,7 @@ pub(super) const SHARD_BACKLOG: Encoding<ShardBacklog> = Encoding {
 pub(super) const IDENTITY_JSON: Encoding<Identity> = Encoding {
     encode: |identity| json!(identity).to_string(),
     decode: |text| match text {
-        // Earlier releases stored only this mark.
+        // A stored value may be only this mark.
         "1" => Some(Identity::default()),
         _ => serde_json::from_str(text).ok(),
     },

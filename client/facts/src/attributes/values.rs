@@ -10,7 +10,7 @@ pub struct NameClaim {
     pub since_ms: u64,
 }
 
-/// A user of an OpenID Connect issuer, as an account lists it. Earlier releases stored none of its fields.
+/// A user of an OpenID Connect issuer, as an account lists it. A stored one may lack all of its fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Identity {

@@ -8,7 +8,6 @@ use rowlock_proto::v1;
 use rowlock_tls::Tls;
 
 use super::transport::{Grpc, Transport};
-use super::{is_running, merge};
 
 /// The running servers by name, each with the consumers that it runs.
 pub type Roster = BTreeMap<String, Vec<v1::ApiServerConsumer>>;
@@ -66,12 +65,9 @@ impl Announcer {
 
     fn read_answers(&mut self, answers: Vec<(String, v1::ApiServers)>, own_name: &str) -> Heard {
         let mut heard = Heard::default();
-        let (mut with_roster, mut whole_lists) = (Vec::new(), Vec::new());
-        for (addr, mut answer) in answers {
-            let Some(fleet) = answer.fleet.take() else {
-                whole_lists.push(answer);
-                continue;
-            };
+        let mut with_roster = Vec::new();
+        for (addr, answer) in answers {
+            let Some(fleet) = answer.fleet else { continue };
             heard.setups.extend(fleet.setups);
             if let Some(update) = fleet.roster {
                 heard.roster = Some(self.apply(update));
@@ -83,16 +79,6 @@ impl Announcer {
 
         if heard.roster.is_none() {
             self.source = choose(&with_roster, own_name);
-        }
-
-        // Nodes of 0.2.0 send all announcements instead, and know no consumers.
-        if !whole_lists.is_empty() {
-            let mut roster = Roster::new();
-            for server in merge(whole_lists).into_iter().filter(is_running) {
-                heard.setups.insert(server.setup);
-                roster.insert(server.name, Vec::new());
-            }
-            heard.roster.get_or_insert_with(|| Arc::new(roster));
         }
         heard
     }

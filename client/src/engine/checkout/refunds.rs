@@ -19,7 +19,6 @@ use crate::engine::order::Order;
 use crate::engine::pay::Paid;
 use crate::engine::provider::{PaymentDetails, Refund, RefundState, RefundStatus, order_of_key};
 use crate::engine::step::Step;
-use crate::model::types::ErrorCode;
 
 impl Checkout {
     /// Asks the provider for the next owed refund, or ends the checkout.
@@ -106,22 +105,15 @@ impl Checkout {
 
         // The id is recorded before its status is read. So a failure either shows in that status, or comes later, when
         // its webhook finds the id in the order.
-        match self.record_status(order, refund.number, &reference, RefundStatus::Pending).await {
-            // Before cluster version 4, a pending refund is requested again under its key.
-            Err(error)
-                if !matches!(
-                    error.code(),
-                    Some(ErrorCode::UpgradeNotFinalized | ErrorCode::Malformed)
-                ) =>
-            {
-                tracing::warn!(order = %order.id, %error, "recording a refund failed");
-                self.pay_refunds().await
-            }
-            Ok(()) | Err(_) => {
-                let payment = order.payment_at(&self.provider).unwrap_or_default().to_owned();
-                Ok(self.ask(Call::Describe(payment), Waiting::DescribeNewRefund(refund, reference)))
-            }
+        let recorded =
+            self.record_status(order, refund.number, &reference, RefundStatus::Pending).await;
+        if let Err(error) = recorded {
+            tracing::warn!(order = %order.id, %error, "recording a refund failed");
+            return self.pay_refunds().await;
         }
+
+        let payment = order.payment_at(&self.provider).unwrap_or_default().to_owned();
+        Ok(self.ask(Call::Describe(payment), Waiting::DescribeNewRefund(refund, reference)))
     }
 
     /// A refund that has failed at once waits for the next checkout, so that it doesn't use up its tries in a moment.

@@ -353,6 +353,7 @@ impl Fold {
     }
 }
 
+#[doc(hidden)]
 impl Client {
     /// Returns the past state of an event. The feed must reach back to the event's beginning: see
     /// [`AsOfError::Compacted`].

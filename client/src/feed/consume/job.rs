@@ -17,6 +17,7 @@ pub trait Job: Send {
     fn round(&mut self) -> impl Future<Output = Duration> + Send;
 }
 
+#[doc(hidden)]
 impl Client {
     /// Repeats `job` until `stop`, whenever this process holds the consumer's lease in `shard`. The lease is renewed
     /// during a round, and handed over only between two rounds.

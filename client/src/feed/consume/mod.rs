@@ -98,6 +98,7 @@ pub trait Handle: Send {
     fn lease_ended(&mut self, _shard: ShardId) {}
 }
 
+#[doc(hidden)]
 impl Client {
     /// Follows the feed of `shard` as a named consumer until `stop`, whenever no other process does. A consumer that
     /// is not registered is registered first, and starts at [`Handle::BEGIN`].

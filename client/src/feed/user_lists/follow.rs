@@ -56,6 +56,7 @@ pub struct UserLists {
     followed: Option<u64>,
 }
 
+#[doc(hidden)]
 impl Client {
     /// Keeps the lists up to date with the bookings of `shard` until `stop`, whenever no other process does. `holder`
     /// must be unique to this run of the caller.
@@ -186,8 +187,8 @@ impl UserLists {
             if !booking.state.was_paid() {
                 told.retain(|listing| listing.user != booking.user);
             }
-            // A desk sale is not the clerk's purchase. The row is hidden rather than left out, so that it replaces the
-            // one that an earlier release wrote.
+            // A desk sale is not the clerk's purchase. The row is hidden rather than left out, so that it replaces a
+            // stored row that shows it as one.
             for clerk in told.iter_mut().filter(|it| booking.desk && it.user == booking.user) {
                 (clerk.buyer, clerk.total, clerk.tickets) = (false, 0, Vec::new());
             }
@@ -262,7 +263,7 @@ impl UserLists {
         Ok(())
     }
 
-    /// Reads all of a user's bookings again. That hides the rows that earlier releases wrote for a clerk's sales.
+    /// Reads all of a user's bookings again. That hides any stored rows that show a clerk's sales as purchases.
     async fn list_all_again(&self, user: UserId) -> Result<(), Error> {
         let mut after = None;
         loop {

@@ -95,6 +95,7 @@ fn bookings_of(orders: Vec<Order>) -> Vec<Booking> {
     orders.into_iter().map(|order| order.booking).collect()
 }
 
+#[doc(hidden)]
 impl Client {
     /// Returns a user's list, the newest first: items older than `after`, without the first `skip`. Their bookings are
     /// as they are now; a ticket that was passed on shows a moment later.
@@ -108,7 +109,7 @@ impl Client {
         let limit = if limit == 0 { PAGE_MAX } else { limit };
         let (fresh, desk_sales, silent) = self.fresh_listings(user).await;
         let part = merge::Part::of(&fresh, after, skip, limit);
-        // Earlier releases wrote rows for a clerk's sales.
+        // Stored rows may show a clerk's sales as purchases, so they are left out too.
         let desk_sales = desk_sales.iter().take(merge::FRESH_MAX - fresh.len());
         let known = fresh.iter().chain(desk_sales).map(|listing| listing.booking);
         let kept = v1::GetUserList {

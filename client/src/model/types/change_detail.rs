@@ -1,9 +1,9 @@
-//! Changes that are newer than [`ChangeKind`], which callers match without a wildcard, and which therefore never grows.
+//! Changes that the feed reports under another [`ChangeKind`], and that only the name of their command tells apart.
 
 use crate::model::types::money::MoneyChange;
 use crate::model::types::{BookingId, Change, ChangeKind, EventId};
 
-/// A change that its [`ChangeKind`] does not describe in full. Later releases add variants and fields.
+/// A change that its [`ChangeKind`] does not describe in full.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ChangeDetail {
@@ -24,6 +24,7 @@ pub enum ChangeDetail {
 
 impl Change {
     /// Returns the full meaning of the change, or `None` if `kind` has all that this client knows about it.
+    #[doc(hidden)]
     pub fn detail(&self) -> Option<ChangeDetail> {
         match (self.command.as_str(), &self.kind) {
             ("schedule-cancellation", &ChangeKind::EventChanged { event, .. }) => {

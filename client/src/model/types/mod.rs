@@ -24,6 +24,7 @@ pub use rowlock_types::{
     Together, User, UserPatch, Venue,
 };
 
+#[doc(hidden)]
 pub use self::change_detail::ChangeDetail;
 pub use self::money::{
     BookingMoney, Chargeback, EventMoney, MoneyChange, Receipt, RefundPage, TaxLine,
@@ -300,6 +301,7 @@ fn redeemed((at_ms, door): (u64, String)) -> Result<Option<(u64, String)>, Malfo
 
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
 #[wire(message = VoidedTicket)]
+#[non_exhaustive]
 pub struct VoidedTicket {
     pub place: u32,
     pub at_ms: u64,
@@ -337,6 +339,7 @@ pub struct Best {
 /// The outcome of [`crate::Client::refund_places`].
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
 #[wire(message = RefundDecided)]
+#[non_exhaustive]
 pub struct RefundDecided {
     pub booking: Booking,
     /// Index of the refund in `booking.extras.refunds`.
@@ -357,6 +360,7 @@ pub enum Confirmed {
 /// The outcome of [`crate::Client::begin_payment`].
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
 #[wire(message = PaymentBegun)]
+#[non_exhaustive]
 pub struct PaymentBegun {
     /// `Paying`, or `Confirmed` if the booking was already paid for: then it must not be charged again. `Held` if the
     /// key is that of an attempt that has failed.
@@ -560,6 +564,7 @@ pub enum ChangeKind {
 
 /// Changes that arrived together; an empty batch is a heartbeat.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct WatchBatch {
     pub changes: Vec<Change>,
     /// The shard's revision when this was sent.
@@ -569,6 +574,7 @@ pub struct WatchBatch {
 
 /// The cluster as the client's cached map has it.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct ClusterMap {
     pub cluster: [u8; 16],
     pub epoch: u64,
@@ -577,6 +583,7 @@ pub struct ClusterMap {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct NodeEntry {
     pub id: NodeId,
     pub addr: String,
@@ -584,6 +591,7 @@ pub struct NodeEntry {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct ShardEntry {
     pub id: ShardId,
     /// Each replica with the node that it is on.

@@ -17,6 +17,7 @@ pub struct Receipt {
 /// A chargeback, and whether it was reversed.
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
 #[wire(message = Chargeback)]
+#[non_exhaustive]
 pub struct Chargeback {
     #[wire(flatten)]
     pub order: ChargebackOrder,
@@ -42,6 +43,7 @@ pub struct BookingMoney {
 /// The sums of an event, in minor units of its currency.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromWire)]
 #[wire(message = EventMoney, except(imported))]
+#[non_exhaustive]
 pub struct EventMoney {
     /// Sum charged through payment providers.
     pub provider: u64,
@@ -113,6 +115,7 @@ pub struct TaxLine {
 /// A page of refunds.
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
 #[wire(message = RefundList)]
+#[non_exhaustive]
 pub struct RefundPage {
     /// May be empty on a page that is not the last.
     #[wire(name = refunds)]

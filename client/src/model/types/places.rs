@@ -7,6 +7,7 @@ use super::{Booking, Cart, DirectSale};
 /// Places of an area without seats.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromWire)]
 #[wire(message = AreaCounts)]
+#[non_exhaustive]
 pub struct AreaCounts {
     pub capacity: u32,
     pub held: u32,

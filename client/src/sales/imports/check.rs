@@ -6,7 +6,6 @@ use rowlock_plan::money;
 use rowlock_plan::orders::{self, BUYER_FIELDS, OrderList, Ticket};
 use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
-use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{ErrorCode, EventId, v1};
 use rowlock_types::imports::{ROOM_TICKETS_MAX, buyer_digest};
 
@@ -44,15 +43,13 @@ fn refused(code: ErrorCode, detail: &str) -> Error {
     })
 }
 
+#[doc(hidden)]
 impl Client {
     /// Finds every reason why the file can't be imported now, and adds it to the file's problems. Changes nothing in
     /// the cluster. Fails if the event takes no imports at all.
     pub async fn check_import(&self, import: &mut Import) -> Result<(), Error> {
         let event = import.event;
-        if self.cluster_version(self.shard_of(event.slot())).await? < ClusterVersion::V2 {
-            let detail = "importing orders needs cluster version 2: an operator has to run `rowctl upgrade finalize`";
-            return Err(refused(ErrorCode::UpgradeNotFinalized, detail));
-        }
+
         // Seats are read first. An order that another run imports in between then counts as imported, not as taken.
         let seats = self.seats(event).await?.value;
         let mut earlier = self.imported_orders(event, 0, u32::MAX).await?;

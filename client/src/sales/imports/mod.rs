@@ -189,6 +189,7 @@ impl Import {
     }
 }
 
+#[doc(hidden)]
 impl Client {
     /// Imports the next batch of a checked file, with at most `orders_max` orders. Returns false if nothing was left to
     /// send. Orders that the shard refuses are added to the file's problems.
@@ -225,7 +226,7 @@ impl Client {
     }
 
     /// Imports at most [`BATCH_ORDERS_MAX`] orders with [`BATCH_TICKETS_MAX`] tickets, each whole or not at all.
-    /// Needs the cluster's own principal, and cluster version 2. Safe to repeat with any key.
+    /// Needs the cluster's own principal. Safe to repeat with any key.
     ///
     /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
     pub async fn import_orders(

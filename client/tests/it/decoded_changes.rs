@@ -1,6 +1,7 @@
 //! The values that a caller gets for the golden wire bytes of every kind of change.
 
-#[path = "../../../../raft-store/core/tests/it/goldens/file.rs"]
+#[path = "../../../raft-store/core/tests/it/goldens/file.rs"]
+#[expect(dead_code, reason = "this test writes no bytes")]
 mod goldens_file;
 
 use std::path::Path;
@@ -11,7 +12,7 @@ use self::goldens_file::{LINES, unhex};
 
 /// The node's tests write this file.
 const WIRE: &str = "../node/tests/goldens/wire-changes.txt";
-const DECODED: &str = "tests/it/public_api/decoded_changes.txt";
+const DECODED: &str = "tests/it/decoded_changes.txt";
 
 #[test]
 fn golden_wire_bytes_decode_to_their_golden_changes() {
