@@ -154,8 +154,6 @@ pub struct NewRefund {
     pub is_last: bool,
     /// Present if the booking has only a share of the charge.
     pub shared: Option<SharedCharge>,
-    /// True if the refund is requested however often it has failed.
-    pub ignores_failures: bool,
 }
 
 /// The bookings that share a charge, each by the text that the keys of its refunds begin with.

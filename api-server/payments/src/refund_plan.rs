@@ -105,9 +105,7 @@ impl Charge {
         let latest = failures.iter().max_by_key(|entry| entry.created_ms);
 
         match (self.next_step_of_share(new, refused), latest) {
-            (Next::Request(_), Some(latest))
-                if failures.len() >= TRIES_MAX && !new.ignores_failures =>
-            {
+            (Next::Request(_), Some(latest)) if failures.len() >= TRIES_MAX => {
                 Next::GiveUp(latest.failure().to_owned())
             }
             (next, _) => next,

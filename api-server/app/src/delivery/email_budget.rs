@@ -3,8 +3,8 @@
 //!
 //! A request that does nothing but send emails is refused. Any other succeeds, and its emails wait in the queue.
 //!
-//! The cluster counts, so the budgets hold across API servers and restarts. Until an upgrade to cluster version 2 is
-//! finalised, each server counts for itself.
+//! The cluster counts, so the budgets hold across API servers and restarts. While a seller's shard does not
+//! answer, requests that need its budget fail, and each server counts the queue's emails for itself.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
@@ -84,8 +84,8 @@ pub(super) fn hash(bytes: &[u8]) -> u64 {
 #[derive(Debug)]
 pub struct EmailBudget {
     limits: EmailLimits,
-    /// Today's counters, by day, seller and id, while the cluster can't keep them.
-    local: Mutex<HashMap<(u64, OrganisationId, u64), Counter>>,
+    /// Today's count of each seller's emails, by day and seller, while the cluster can't keep it.
+    local: Mutex<HashMap<(u64, OrganisationId), Counter>>,
 }
 
 impl EmailBudget {
@@ -169,13 +169,27 @@ impl EmailBudget {
         if self.limits.seller_emails == u32::MAX {
             return true;
         }
-        let charges = [self.emails(key.as_bytes(), 1).charge];
-        match inventory.spend_budget(seller, &charges).await {
+        let charge = self.emails(key.as_bytes(), 1).charge;
+        match inventory.spend_budget(seller, &[charge]).await {
             Ok(_) => true,
             Err(Error::Refused(refusal)) if refusal.code == ErrorCode::RateLimited => false,
             // The feeds of other shards must go on while the seller's is down or sealed.
-            Err(_) => self.spend_locally(seller, &charges).is_none(),
+            Err(_) => self.admit_locally(seller, &charge),
         }
+    }
+
+    /// Counts an email at this server alone, or returns false if it is over the limit.
+    fn admit_locally(&self, seller: OrganisationId, charge: &Charge) -> bool {
+        let today = time::now_ms() / DAY_MS;
+        let mut counters = self.local.lock().unwrap_or_else(PoisonError::into_inner);
+        counters.retain(|&(day, _), _| day == today);
+
+        let counter = counters.entry((today, seller)).or_default();
+        let is_allowed = counter.allows(charge);
+        if is_allowed {
+            counter.add(charge);
+        }
+        is_allowed
     }
 
     fn emails(&self, item: &[u8], count: u32) -> Cost {
@@ -189,21 +203,11 @@ impl EmailBudget {
         event: &Event,
         costs: &[Cost],
     ) -> Result<(), Problem> {
-        let seller = seller_of(event);
         let charges: Vec<Charge> = costs.iter().map(|cost| cost.charge).collect();
-        let over = match inventory.spend_budget(seller, &charges).await {
+        let over = match inventory.spend_budget(seller_of(event), &charges).await {
             Ok(_) => None,
             Err(Error::Refused(refusal)) if refusal.code == ErrorCode::RateLimited => {
                 usize::try_from(refusal.limit).ok()
-            }
-            // Nodes of version 1 can't decode the command.
-            Err(Error::Refused(refusal))
-                if matches!(
-                    refusal.code,
-                    ErrorCode::UpgradeNotFinalized | ErrorCode::Malformed
-                ) =>
-            {
-                self.spend_locally(seller, &charges)
             }
             Err(error) => return Err(error.into()),
         };
@@ -217,18 +221,5 @@ impl EmailBudget {
         Err(Problem::new(ErrorCode::RateLimited, detail)
             .with("violatedPolicies", json!([policy]))
             .retry_after((DAY_MS - time::now_ms() % DAY_MS).div_ceil(1_000)))
-    }
-
-    /// Counts all charges, or returns the position of the first that is over its limit.
-    fn spend_locally(&self, seller: OrganisationId, charges: &[Charge]) -> Option<usize> {
-        let today = time::now_ms() / DAY_MS;
-        let mut counters = self.local.lock().unwrap_or_else(PoisonError::into_inner);
-        counters.retain(|(day, ..), _| *day == today);
-        let key = |charge: &Charge| (today, seller, charge.counter);
-        let over = charges.iter().position(|it| !counters.entry(key(it)).or_default().allows(it));
-        if over.is_none() {
-            charges.iter().for_each(|it| counters.entry(key(it)).or_default().add(it));
-        }
-        over
     }
 }

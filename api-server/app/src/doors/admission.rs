@@ -212,14 +212,13 @@ async fn repeat_or_refuse(
     })
 }
 
-/// Returns the tickets that this request has scanned before. Nodes of earlier releases know of none.
+/// Returns the tickets that this request has scanned before.
 async fn earlier_scans(
     Call { app, request, .. }: &Call,
     id: BookingId,
 ) -> Result<Vec<(TicketId, RecordedScan)>, Error> {
-    let found = find::optional(app.inventory.recorded_scans(id, request.key()).await)?;
-    let all = found.into_iter().flat_map(|it| it.value);
-    Ok(all.map(|it| (id.ticket(ticket_item(it.place)), it)).collect())
+    let scans = app.inventory.recorded_scans(id, request.key()).await?.value;
+    Ok(scans.into_iter().map(|it| (id.ticket(ticket_item(it.place)), it)).collect())
 }
 
 async fn admit(call: &Call, scan: DoorScan<'_>) -> Result<StaffTicket, Problem> {
@@ -360,16 +359,11 @@ async fn check_out(
     };
 
     let place = id.item().into();
-    let key = request.key();
-    let mut out =
-        app.inventory.check_out_ticket(booking.id, place, seen_ms, caller.user, key).await;
-    // Under cluster version 1 the visitor must still be able to come back. Its nodes don't know the command.
-    if let Some(ErrorCode::UpgradeNotFinalized | ErrorCode::Malformed) =
-        out.as_ref().err().and_then(Error::code)
-    {
-        out = app.inventory.unredeem_ticket(booking.id, place, caller.user, key).await;
-    }
-    Ok(StaffTicket { id, booking: out? })
+    let booking = app
+        .inventory
+        .check_out_ticket(booking.id, place, seen_ms, caller.user, request.key())
+        .await?;
+    Ok(StaffTicket { id, booking })
 }
 
 /// Undoes an admission that was a mistake. With `scan_id`, only the admission of that scan is undone.
@@ -414,8 +408,7 @@ pub async fn undo(
     Ok(StaffTicket { id, booking })
 }
 
-/// True if the caller's scan made the ticket's current admission. Also true with nodes of earlier releases, which can't
-/// tell, so that doors can still undo mistakes during an upgrade.
+/// True if the caller's scan made the ticket's current admission.
 async fn is_current_admission(
     Call { app, caller, .. }: &Call,
     booking: BookingId,
@@ -423,11 +416,11 @@ async fn is_current_admission(
     scan_id: &str,
 ) -> Result<bool, Error> {
     let key = Request::of_scan(&caller.subject, scan_id).key();
-    let recorded = find::optional(app.inventory.recorded_scans(booking, key).await)?;
+    let scans = app.inventory.recorded_scans(booking, key).await?.value;
 
     let is_current =
         |scan: &RecordedScan| scan.at_ms != 0 && booking.ticket(ticket_item(scan.place)) == ticket;
-    Ok(recorded.is_none_or(|scans| scans.value.iter().any(is_current)))
+    Ok(scans.iter().any(is_current))
 }
 
 /// Answers the undo of a scan that has no current admission. It succeeds only if this same request ended the admission.

@@ -16,7 +16,6 @@ use rowlock_client::Error;
 use rowlock_client::buyers::ReplacementCause;
 use rowlock_client::imports::BarcodeHash;
 use rowlock_client::types::{BookingId, EventId, TicketId, UserId};
-use rowlock_proto::ErrorCode;
 use tokio::time::timeout;
 
 use crate::access::purchases;
@@ -152,7 +151,7 @@ pub(super) async fn of_page(
         .collect())
 }
 
-/// Nodes of earlier releases don't know the query, and have only the cards of the sale. This finds none there.
+/// Returns the event's orders that have any of these cards.
 async fn orders_with(
     app: &App,
     event: EventId,
@@ -161,11 +160,7 @@ async fn orders_with(
     let hashes: Vec<BarcodeHash> = hashes.iter().copied().collect();
     let mut orders = Vec::new();
     for chunk in hashes.chunks(HASHES_MAX) {
-        match app.inventory.orders_with_cards(event, chunk.to_vec()).await {
-            Ok(found) => orders.extend(found.value),
-            Err(error) if error.code() == Some(ErrorCode::Malformed) => break,
-            Err(error) => return Err(error),
-        }
+        orders.extend(app.inventory.orders_with_cards(event, chunk.to_vec()).await?.value);
     }
     Ok(orders)
 }

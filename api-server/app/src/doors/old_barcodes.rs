@@ -11,7 +11,6 @@ use api_domain::places::{PlaceKind, ticket_item};
 use api_domain::ticket::Ticket;
 use rowlock_client::imports::{BarcodeHash, EarlierImport, barcode_hash};
 use rowlock_client::types::{Booking, BookingId, EventId};
-use rowlock_proto::ErrorCode;
 
 use crate::app::App;
 use crate::doors::cards::{self, KnownCard};
@@ -33,12 +32,7 @@ pub(super) async fn resolve(
     let hashes: Vec<BarcodeHash> = codes.iter().map(|code| barcode_hash(event, code)).collect();
     let mut unknown: BTreeSet<BarcodeHash> = hashes.iter().copied().collect();
     let distinct = unknown.iter().copied().collect();
-    let orders = match app.inventory.orders_with_barcodes(event, distinct).await {
-        Ok(found) => found.value,
-        // Nodes of the previous release don't know the query, and have no imported orders.
-        Err(error) if error.code() == Some(ErrorCode::Malformed) => Vec::new(),
-        Err(error) => return Err(error.into()),
-    };
+    let orders = app.inventory.orders_with_barcodes(event, distinct).await?.value;
 
     // The cluster lists a season ticket's first cards too, without an order number, and even after they were replaced.
     let (seasons, imported): (Vec<_>, Vec<_>) =

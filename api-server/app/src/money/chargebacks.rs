@@ -4,7 +4,7 @@
 //! - The server dies between two orders: the request or webhook is repeated, and spreads the rest over the others.
 //! - Two servers record it at once: both compute the same parts, and an order takes a reference once.
 //! - A move is under way: it is finished first. If one begins meanwhile, the old order refuses, and all are read again.
-//! - The desk has paid out some of the money: that part is recorded too, from cluster version 3 on.
+//! - The desk has paid out some of the money: that part is recorded too.
 //! - Another order has taken a part: a reversal reaches it through its shift, after the givers have stopped giving.
 //! - A shop has paid a refund, and not settled it: the chargeback is refused. It would cut that refund, and its reversal
 //!   would make the shop pay again under a new key.
@@ -14,7 +14,6 @@ use api_domain::movements::chargebacks;
 use api_domain::purchase::{Purchase, PurchaseChange};
 use rowlock_client::types::{Booking, BookingId, ChargebackOrder};
 use rowlock_client::{Answered, Error, Principal};
-use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{ErrorCode, RequestKey};
 
 use crate::access::purchases;
@@ -133,13 +132,8 @@ async fn mark_parts(
     by: Principal,
     key: RequestKey,
 ) -> Result<Answered<Booking>, Error> {
-    let (id, inventory) = (purchase.named().id, &app.inventory);
-    let is_spread = purchase.holding_payment().count() > 1;
-    let counts_payouts = is_spread
-        && inventory.cluster_version(inventory.shard_of(id.slot())).await? >= ClusterVersion::V3;
-
-    let change = purchase.charge_back(order, by, counts_payouts).map_err(Error::Refused)?;
-    apply(app, id, change, key).await
+    let change = purchase.charge_back(order, by, true).map_err(Error::Refused)?;
+    apply(app, purchase.named().id, change, key).await
 }
 
 /// Reverses all parts of a chargeback, and returns booking `id`.

@@ -45,13 +45,7 @@ pub async fn quote(
     if !numbers.iter().all(|&number| places(booking).any(|place| place.number == number)) {
         return Err(Problem::field("places", "names a place that the booking does not have"));
     }
-    app.inventory.quote_return(booking.id, numbers).await.map_err(|error| match error.code() {
-        Some(ErrorCode::Malformed) => Problem::new(
-            ErrorCode::UpgradeNotFinalized,
-            "return quotes require a newer version of the nodes; upgrade the cluster",
-        ),
-        Some(_) | None => error.into(),
-    })
+    Ok(app.inventory.quote_return(booking.id, numbers).await?)
 }
 
 /// Returns a page of an event's refunds, and the number to continue after.

@@ -5,7 +5,6 @@
 //! - A write fails, arrives late, or comes from a server that has lost its lease: a bookmark names only what has been
 //!   sent, so an old one causes repeats, and never a gap.
 //! - The cluster is restored or divided: revisions continue above all earlier ones, so old bookmarks skip nothing.
-//! - Cluster version 1 has no attributes: a server that takes over begins at the consumer's position.
 
 use std::cmp::Ordering;
 use std::time::Duration;

@@ -146,7 +146,7 @@ async fn other_order(
     let Some(other) = none_if_missing(app.inventory.order_by_locator(reference.0).await)? else {
         return Ok(None);
     };
-    // Before version 3 only a text names the order, and people write texts too.
+    // In a move that was stored under cluster version 1 or 2, only a text names the order, and people write texts too.
     let event = none_if_missing(app.inventory.event(other.event).await)?
         .filter(|it| it.spec.organisation == own_event.spec.organisation);
     let path = if buyer_email(&other) == Some(to) {

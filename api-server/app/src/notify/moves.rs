@@ -5,7 +5,7 @@
 //! - The move stops between its two orders: the email waits until the move is finished.
 //! - The desk has named another buyer: the old one gets the notice of the move, and the new one the tickets.
 //! - The new tickets have ended before the email leaves, or their event sends no emails: the notice goes alone.
-//! - The move was made as a sale and a return, before cluster version 3: each has its own email.
+//! - The feed has a move that was stored under cluster version 1 or 2, as a sale and a return: each has its own email.
 
 use api_domain::movements::refunds;
 use api_domain::moves::{RefundKind, moved_from};

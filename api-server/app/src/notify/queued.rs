@@ -89,8 +89,7 @@ pub(super) async fn run_queue(app: App, place: Place, stop: CancellationToken) {
     app.email_queue.run(&app.inventory, place, &role, &write, &stop).await;
 }
 
-/// The server that sends the emails of a shard's feed also retries those in its queue. A server of 0.2.0 polls every
-/// queue, so it does that too if it holds the lease.
+/// The server that sends the emails of a shard's feed also retries those in its queue.
 fn role_in(app: &App, place: Place) -> Role {
     match place {
         Place::Shard(shard) if !app.fleet.holds(Transport::Email.consumer(), shard) => {

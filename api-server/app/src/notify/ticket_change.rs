@@ -139,7 +139,7 @@ impl TicketChange {
         }
     }
 
-    /// Returns [`Self::place`], and those that were refunded with it. Cluster version 3 records them.
+    /// Returns [`Self::place`], and those that were refunded with it, if the stored refund names them.
     pub(super) fn places(self, ledger: &Ledger) -> Vec<u32> {
         if let Self::Refunded { place } = self
             && let Some(refund) = ledger.refund_details.iter().find(|it| it.places.contains(&place))

@@ -30,16 +30,16 @@ impl Local {
         Self { directory, metrics, emails: BTreeMap::new(), bytes: 0 }
     }
 
-    /// Creates the folder, readable for this user alone, and loads it. Returns the files of earlier releases.
+    /// Creates the folder, readable for this user alone, and loads it. Returns the files in the unencrypted format.
     pub(super) async fn load(&mut self, now_ms: u64) -> io::Result<Vec<PathBuf>> {
-        let mut earlier = Vec::new();
-        let Some(directory) = &self.directory else { return Ok(earlier) };
+        let mut plain_files = Vec::new();
+        let Some(directory) = &self.directory else { return Ok(plain_files) };
         fs::DirBuilder::new().recursive(true).mode(0o700).create(directory).await?;
         let mut files = fs::read_dir(directory).await?;
         while let Some(file) = files.next_entry().await? {
             let path = file.path();
             match path.extension().and_then(|it| it.to_str()) {
-                Some("json") => earlier.push(path),
+                Some("json") => plain_files.push(path),
                 Some("part") => fs::remove_file(&path).await?,
                 Some("queued") => match decode(&path, &fs::read(&path).await?, now_ms) {
                     Some(email) => self.insert(email),
@@ -48,7 +48,7 @@ impl Local {
                 _ => {}
             }
         }
-        Ok(earlier)
+        Ok(plain_files)
     }
 
     pub(super) fn all(&self) -> impl Iterator<Item = &QueuedEmail> {

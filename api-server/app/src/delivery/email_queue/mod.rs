@@ -26,7 +26,7 @@
 //! - Two servers want the same email: the cluster leases it to one. That is rare, since only one server polls a shard
 //!   often (`retries::Role`).
 //! - The reply that accepts an email is lost, or its removal fails: the repeat has the same Message-ID.
-//! - The cluster does not take an email, before version 3, on a low disk or in an outage: this server keeps it in its
+//! - The cluster does not take an email, on a low disk or in an outage: this server keeps it in its
 //!   folder, retries it, and hands it over as soon as it can. It is deleted here only after that. Without a folder, or if
 //!   the file can't be written, `submit` fails.
 //! - The token key is rotated: an email under an older key is encrypted again at its next attempt. A server that lacks

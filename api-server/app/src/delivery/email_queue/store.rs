@@ -41,7 +41,7 @@ pub(super) enum Fallback {
     Refuse,
 }
 
-/// A file of an earlier release.
+/// The unencrypted format of a stored email. Nothing writes it, but a server's folder may still have such files.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct PlainFile {
@@ -63,7 +63,7 @@ impl Store {
         Self { cipher: Cipher::new(tokens, "email queue", &[]), local, metrics }
     }
 
-    /// Loads the folder, and encrypts the files of earlier releases.
+    /// Loads the folder, and encrypts each [`PlainFile`].
     pub(super) async fn resume(&self) -> std::io::Result<()> {
         let mut local = self.local.lock().await;
         for path in local.load(time::now_ms()).await? {
@@ -181,7 +181,7 @@ impl Store {
             due.sort_unstable_by_key(|it| (it.priority, it.due_ms));
             return due.into_iter().take(PAGE_EMAILS as usize).cloned().collect();
         };
-        // Nodes of earlier releases refuse the query, and a shard that is down is reported elsewhere.
+        // A shard that is down is reported elsewhere.
         let Ok(found) = inventory.email_queue(shard, now_ms, PAGE_EMAILS).await else {
             return Vec::new();
         };
@@ -235,11 +235,7 @@ impl Store {
             local.remove(&entry).await;
         }
         drop(local);
-        match inventory.erase_emails(recipient).await {
-            // Before version 3 the cluster has no emails.
-            Ok(_) | Err(Error::Refused(_)) => Ok(()),
-            Err(error) => Err(error),
-        }
+        inventory.erase_emails(recipient).await.map(drop)
     }
 }
 

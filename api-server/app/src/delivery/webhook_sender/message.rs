@@ -114,8 +114,7 @@ pub struct RefundOwed {
     /// The refund's number in its booking.
     pub number: u32,
     /// The idempotency key for the provider. Pay only under it, since the refund may have been paid already. It changes
-    /// when an attempt has failed. Servers before 0.3.0 don't send it.
-    #[schema(required = false)]
+    /// when an attempt has failed.
     pub key: String,
     /// The name of the shop's provider, if the shop gave one.
     #[serde(skip_serializing_if = "Option::is_none")]

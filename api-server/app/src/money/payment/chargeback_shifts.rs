@@ -1,15 +1,13 @@
-//! Lets a booking's owed refunds deduct the parts of a chargeback that other dates record, from cluster version 4 on.
+//! Lets a booking's owed refunds deduct the parts of a chargeback that other dates record.
 //!
 //! The code handles these failures:
 //! - The server dies between two commands: the refund stays owed, and everybody who pays or shows it comes here first.
 //! - Two servers shift at once, or a booking changes meanwhile: the purchase is read again after each round.
 //! - The chargeback is reversed meanwhile: the reversal comes here too, once its givers can give no more.
-//! - The upgrade is not finalised on all shards: nothing is shifted, and the refund is withheld.
 
 use api_domain::purchase::Purchase;
 use rowlock_client::Error;
 use rowlock_client::key::request_key;
-use rowlock_proto::version::ClusterVersion;
 
 use crate::access::purchases;
 use crate::app::App;
@@ -20,7 +18,7 @@ const ROUNDS_MAX: usize = 8;
 
 /// Returns the purchase once no shift is unfinished, and its named booking has taken all that it can deduct.
 pub(crate) async fn shift(app: &App, mut purchase: Purchase) -> Result<Purchase, Error> {
-    if purchase.next_shifts().is_empty() || !can_shift(app, &purchase).await? {
+    if purchase.next_shifts().is_empty() {
         return Ok(purchase);
     }
 
@@ -42,19 +40,4 @@ pub(crate) async fn shift(app: &App, mut purchase: Purchase) -> Result<Purchase,
         purchase = purchases::read(app, purchase.named().id).await?;
     }
     Err(Error::Unknown)
-}
-
-async fn can_shift(app: &App, purchase: &Purchase) -> Result<bool, Error> {
-    let inventory = &app.inventory;
-    let mut shards: Vec<_> =
-        purchase.holding_payment().map(|order| inventory.shard_of(order.id.slot())).collect();
-    shards.sort_unstable();
-    shards.dedup();
-
-    for shard in shards {
-        if inventory.cluster_version(shard).await? < ClusterVersion::V4 {
-            return Ok(false);
-        }
-    }
-    Ok(true)
 }

@@ -138,7 +138,7 @@ async fn execute_step(
                 return StepResult::Refunded;
             }
 
-            let reference = match Box::pin(refunds::ask_provider(app, booking.id, new)).await {
+            let reference = match Box::pin(refunds::ask_provider(app, new)).await {
                 Ok(reference) => reference,
                 Err(error) if is_recorded && !matches!(error, Error::NoIntent(_)) => {
                     *unfinished =

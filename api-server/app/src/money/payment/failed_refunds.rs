@@ -13,9 +13,9 @@
 //!   so the cluster refuses them.
 //! - Several bookings share the charge: only the one that has the refund owes it again.
 //! - A chargeback has come since the settlement: the cluster cuts the refund.
-//! - The cluster is before version 4, or takes no more failures: the refund stays settled, and is marked for staff to pay.
-//! - Staff may have paid such a refund: it is never made owed again. Nor is one that the webhook does not name, since an
-//!   earlier release may have left it to staff without a mark.
+//! - The cluster takes no more failures of this refund: the refund stays settled, and is marked for staff to pay.
+//! - Staff may have paid such a refund: it is never made owed again. Nor is one that the webhook does not name, since
+//!   stored bookings may have failed refunds that were left to staff without a mark.
 #![expect(clippy::disallowed_methods, reason = "records what a provider has not paid")]
 
 use api_domain::stored_texts;

@@ -10,17 +10,14 @@
 //! - A part was refunded in the provider's dashboard: it stands for no ticket, as without a restore.
 //! - An amount was refunded, and no places: the tickets stay valid, and an error in the log names the booking.
 //! - Several bookings share the charge: each is compared with its own refunds, and any others are reported.
-//! - The cluster has version 1, which can't record a return fee: the booking then shows the full price as refunded.
 #![expect(clippy::disallowed_methods, reason = "repairs after a restore")]
 
 use api_domain::places::places;
 use api_domain::stored_texts;
 use api_payments::provider::{Charge, Entry};
-use rowlock_client::key::request_key;
 use rowlock_client::risk::Reason;
-use rowlock_client::types::{Booking, BookingState, Named};
+use rowlock_client::types::{Booking, BookingState};
 use rowlock_client::{CLUSTER, Error};
-use rowlock_proto::ErrorCode;
 
 use super::recorded_refunds;
 use super::refund_note::Note;
@@ -211,29 +208,11 @@ async fn record_one(app: &App, booking: &Booking, lost: &Lost<'_>) -> Result<Boo
     let Lost { places, amount, paid_by } = lost;
     // The newest ids come first: if not all fit, the others are deducted like any earlier refund.
     let reason = stored_texts::restored_reason(paid_by.iter().rev().map(|entry| entry.id.as_str()));
-    let id = booking.id;
-    let key = Request::of_lost_refund(id, booking.extras.refunds.len()).key();
-    match app.inventory.record_lost_refund(id, places, *amount, &reason, key).await {
-        // A node of version 1 can't decode the command.
-        Err(Error::Refused(refusal))
-            if matches!(refusal.code, ErrorCode::UpgradeNotFinalized | ErrorCode::Malformed) => {}
-        recorded => return Ok(recorded?.value.booking),
-    }
-    let named = Named { places, seats: &[] };
-    let decided = app.inventory.refund_places(id, named, &reason, false, CLUSTER, key).await?.value;
-    let owed = provider_refunds(&decided.booking).find(|it| it.number == decided.refund);
-    let has_fee = booking.extras.refund_policy.is_some()
-        && owed.is_some_and(|it| it.amount > *amount && it.is_owed());
-    match paid_by.last() {
-        // Settled at once, or the fee would be paid as the rest of the refund.
-        Some(entry) if has_fee && !entry.is_pending => {
-            tracing::warn!(booking = %id, amount, "a refund that was lost in the restore is recorded again without its return fee");
-            let settling =
-                app.inventory.settle_refund(id, decided.refund, &entry.id, CLUSTER, request_key());
-            Ok(settling.await?.value)
-        }
-        Some(_) | None => Ok(decided.booking),
-    }
+    let key = Request::of_lost_refund(booking.id, booking.extras.refunds.len()).key();
+
+    let recorded =
+        app.inventory.record_lost_refund(booking.id, places, *amount, &reason, key).await?;
+    Ok(recorded.value.booking)
 }
 
 async fn put_under_review(app: &App, booking: &Booking, charge: &Charge) -> Result<Outcome, Error> {

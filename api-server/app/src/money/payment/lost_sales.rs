@@ -11,7 +11,6 @@
 //! - The backup has the hold, and paying that again takes the old charge: the hold is released before the refund. If the
 //!   customer was faster, nothing is refunded.
 //! - The lost order was moved to a shard that ends later, and its charge pays for tickets there: the refund is refused.
-//! - The cluster has version 1, and can store no list: the charge is only logged.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
@@ -30,7 +29,6 @@ use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::lost_charge::MOVED_TO;
 use rowlock_facts::attributes::names::LostCharge;
 use rowlock_proto::ErrorCode;
-use rowlock_proto::version::ClusterVersion;
 use tokio_util::sync::CancellationToken;
 
 use super::quota;
@@ -78,12 +76,8 @@ impl Listed {
                 return Ok(());
             }
             sale.number = self.count;
-            match app.inventory.put_lost_sale(None, &sale).await {
-                Ok(false) => {}
-                Err(Error::Refused(it)) if it.code == ErrorCode::UpgradeNotFinalized => {
-                    return Ok(());
-                }
-                written => return written.map(drop),
+            if app.inventory.put_lost_sale(None, &sale).await? {
+                return Ok(());
             }
         }
     }
@@ -145,9 +139,7 @@ impl Worker {
         let mut sales = app.inventory.lost_sales(0).await?;
         sales.retain(|it| !it.state.is_settled());
         // Only that check finds the charges that moved orders have.
-        if !app.pending_restore.are_moves_checked.load(Ordering::Acquire)
-            && app.inventory.cluster_version(ShardId(0)).await? >= ClusterVersion::V3
-        {
+        if !app.pending_restore.are_moves_checked.load(Ordering::Acquire) {
             return Ok(sales.is_empty());
         }
         for sale in &sales {
@@ -243,14 +235,14 @@ async fn advance(app: &App, sale: &LostSale) -> Result<Option<(LostSaleState, St
     }
     // A provider's webhook makes the saga refund such a charge, under the same key.
     let refund = whole_refund(sale.booking, &sale.payment);
-    Ok(Some(turn.run(pay(app, sale.booking, refund)).await))
+    Ok(Some(turn.run(pay(app, refund)).await))
 }
 
-async fn pay(app: &App, booking: BookingId, refund: NewRefund) -> (LostSaleState, String) {
+async fn pay(app: &App, refund: NewRefund) -> (LostSaleState, String) {
     use provider::Error::{
         Down, NoIntent, NoResponse, Pending, Postponed, Refused, RefusedForGood,
     };
-    match Box::pin(ask_provider(app, booking, refund)).await {
+    match Box::pin(ask_provider(app, refund)).await {
         Ok(reference) => (Refunded, reference),
         Err(error @ (Refused(_) | RefusedForGood(_) | NoIntent(_))) => (Open, error.to_string()),
         Err(error @ Pending(_)) => (Refunding, error.to_string()),

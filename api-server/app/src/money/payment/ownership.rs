@@ -6,8 +6,8 @@
 //! - The provider does not know the intent: it is foreign, unless it is an order that PayPal has deleted. Only the
 //!   cluster can tell those apart, so a server marks the booking before it attaches an order.
 //! - The mark can't be stored: the payment goes on. If PayPal deletes the order later, the booking keeps its seats.
-//! - An earlier release began the attempt, without a mark: the form of its id decides. That holds only for bookings
-//!   from before cluster version 3, whose start the first reconciler with PayPal records.
+//! - A stored attempt is older than the marks: the form of its id decides. The first reconciler with PayPal records the
+//!   time from which every attempt is marked.
 
 use api_base::time;
 use api_payments::paypal::is_usual_order_id;
@@ -20,7 +20,6 @@ use rowlock_facts::attributes::keys::booking::OWN_ATTEMPT;
 use rowlock_facts::attributes::keys::payments::MARKED_SINCE;
 use rowlock_facts::attributes::names::Payments;
 use rowlock_facts::attributes::{Holder as _, Patch};
-use rowlock_proto::version::ClusterVersion;
 
 use crate::app::App;
 
@@ -51,28 +50,25 @@ pub(super) async fn was_deleted(app: &App, booking: &Booking) -> Result<bool, Er
         return Ok(true);
     }
 
-    // Earlier releases set no mark, so for bookings of their time the form of the id decides.
+    // Stored bookings from before `MARKED_SINCE` have no mark, so the form of the id decides for them.
     let since_ms = app.fresh_attributes(Payments::of_cluster()).await?.get(MARKED_SINCE)?;
     Ok(since_ms.is_none_or(|since_ms| booking.created_ms <= since_ms)
         && is_usual_order_id(strip_test_prefix(&booking.intent)))
 }
 
-/// Records that every server marks its attempts from now on. Returns false while earlier releases may run.
-pub(super) async fn record_start_of_marks(app: &App) -> Result<bool, Error> {
+/// Records that every server marks its attempts from now on.
+pub(super) async fn record_start_of_marks(app: &App) -> Result<(), Error> {
     if app.provider.health().iter().all(|(name, _)| *name != "paypal") {
-        return Ok(true);
+        return Ok(());
     }
 
     let shard = app.inventory.shard_of(Payments::of_cluster().stored().slot());
-    if app.inventory.cluster_version(shard).await? < ClusterVersion::V3 {
-        return Ok(false);
-    }
+    let now_ms = time::now(app.inventory.stats(shard).await?.at).ms();
 
     // Only the first server sets the time. The others are refused, which is as good.
-    let now_ms = time::now(app.inventory.stats(shard).await?.at).ms();
     let patch = Patch::default().only_if(MARKED_SINCE, None).set(MARKED_SINCE, now_ms);
     match app.set_attributes(Payments::of_cluster(), patch, CLUSTER, request_key()).await {
-        Ok(()) | Err(Error::Refused(_)) => Ok(true),
+        Ok(()) | Err(Error::Refused(_)) => Ok(()),
         Err(error) => Err(error),
     }
 }

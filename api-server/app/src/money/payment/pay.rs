@@ -9,7 +9,7 @@
 //! P4: the repeat of a success succeeds, also after a refund or an exchange. The provider stores the key of the request
 //! that paid. Any other request that found the booking paid is recorded in the cluster before it is answered:
 //! - The record may not have been written: the outcome is unknown, and the caller repeats the request.
-//! - The cluster takes no record, before version 3 or while space is low: the request succeeds without one.
+//! - The cluster takes no record while space is low: the request succeeds without one.
 
 use std::time::Duration;
 

@@ -6,7 +6,7 @@
 //! - The provider refuses again for the same reason: only the time changes, and no further error is logged.
 //! - Another refund is decided, as when a won dispute gives back what it had cut: all are requested at once.
 //! - The provider accepts the refund later: the refusal is removed. That of a settled refund is ignored.
-//! - The refusal can't be stored, as at cluster version 1: the reconciler still waits, but its successor asks at once.
+//! - The refusal can't be stored: the reconciler still waits, but its successor asks at once.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -18,7 +18,6 @@
 //! - The refund fails after it was settled: `failed_refunds` makes it owed again.
 //! - The payment is foreign (`ownership`): the refund stays owed until its program settles it.
 //! - Another date of the purchase records a chargeback that should reduce the refund: `chargeback_shifts` deducts it.
-//!   Before cluster version 4, the refund is withheld like a pending one.
 //! - Another share of the charge is being refunded by a server that did not see this refund, and so deducts a manual
 //!   one: that share is settled first, and this refund deducts only what is left.
 //! - Somebody has refunded manually, or the provider pays no fractions of this currency: `refund_plan` says how much is
@@ -38,7 +37,6 @@ use rowlock_client::life::LATE_REFUND;
 use rowlock_client::types::{Booking, BookingId, BookingState, RequestKey};
 use rowlock_client::{Answered, CLUSTER};
 use rowlock_proto::ErrorCode;
-use rowlock_proto::version::ClusterVersion;
 use tokio::time::{Instant, timeout_at};
 
 use super::refund_note::Note;
@@ -146,9 +144,8 @@ async fn request_refund(
         amount: Some(refund.amount),
         before: prior_refunds(booking, number),
         shared: shares.charge(booking, Some(refund)),
-        ignores_failures: false,
     };
-    Box::pin(ask_provider(app, booking.id, new)).await.map(Some)
+    Box::pin(ask_provider(app, new)).await.map(Some)
 }
 
 /// Returns the refund of a charge that has bought nothing.
@@ -158,25 +155,8 @@ pub(super) fn whole_refund(booking: BookingId, intent: &str) -> NewRefund {
 }
 
 /// Sends a booking's refund to the provider. Every refund goes through here.
-///
-/// P6: servers of 0.2.0 request a refund however often it has failed, so one of them could pay it while staff do. A refund
-/// is therefore given up only from cluster version 4, at which none of them runs.
-pub(super) async fn ask_provider(
-    app: &App,
-    booking: BookingId,
-    new: NewRefund,
-) -> Result<String, Error> {
-    let answer = with_timeout(app.provider.refund(new.clone())).await;
-    if !matches!(answer, Err(Error::RefusedForGood(_))) {
-        return answer;
-    }
-
-    let shard = app.inventory.shard_of(booking.slot());
-    let version = Box::pin(app.inventory.cluster_version(shard)).await;
-    if version.map_err(|error| Error::no_response(error.to_string()))? >= ClusterVersion::V4 {
-        return answer;
-    }
-    with_timeout(app.provider.refund(NewRefund { ignores_failures: true, ..new })).await
+pub(super) async fn ask_provider(app: &App, new: NewRefund) -> Result<String, Error> {
+    with_timeout(app.provider.refund(new)).await
 }
 
 /// Logs why the provider has not paid a refund, and keeps the record of its refusal up to date.
@@ -287,7 +267,7 @@ async fn reference_of_owed(
         return Err(Unfinished::ForeignRefund);
     }
     let new = whole_refund(booking.id, &booking.intent);
-    match Box::pin(ask_provider(app, booking.id, new)).await {
+    match Box::pin(ask_provider(app, new)).await {
         Ok(reference) => Ok(reference),
         Err(error) => Err(Box::pin(note_unpaid(app, booking, number, &error)).await),
     }

@@ -1,8 +1,9 @@
 //! The lines of receipts and credit notes. They always add up to the document's total.
 //!
 //! A refund records its places, but not their fees and discounts by name. So whoever makes one stores a `RefundNote`. It
-//! is missing if the refund was made over gRPC or by an earlier release, or the server died: the lines then say only
-//! what follows from the booking. They never name places that were matched by value, since a credit note can't change.
+//! is missing if the refund was made over gRPC, the server died, or the stored refund is older than such notes: the lines
+//! then say only what follows from the booking. They never name places that were matched by value, since a credit note
+//! can't change.
 
 use std::collections::BTreeMap;
 

@@ -29,10 +29,9 @@ use api_domain::owner::StoredOrder;
 use rowlock_client::Answered;
 use rowlock_client::ledger::Ledger;
 use rowlock_client::money::Paper;
-use rowlock_client::types::{Booking, BookingId, Event, EventId, OrganisationId, ShardId};
+use rowlock_client::types::{Booking, BookingId, Event, EventId, OrganisationId};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::backup::restores;
-use rowlock_proto::version::ClusterVersion;
 
 use api_base::problem::Problem;
 use api_base::time;
@@ -223,13 +222,7 @@ async fn store_missing_receipts(
     let payments = inputs.issued.iter().filter(|(subject, _)| is_payment(*subject));
     let before: Vec<_> = payments.flat_map(|(_, content)| content.taxes.clone()).collect();
     let is_alone = new.iter().filter(|due| is_payment(due.subject)).count() == 1;
-    let mut restores = u8::try_from(restores(found.at.revision)).unwrap_or(u8::MAX);
-    // API servers of version 1 would number the receipt a second time, under the key of its subject.
-    if restores > 0
-        && app.inventory.cluster_version(ShardId(found.at.shard)).await? < ClusterVersion::V2
-    {
-        restores = 0;
-    }
+    let restores = u8::try_from(restores(found.at.revision)).unwrap_or(u8::MAX);
     let mut stored_at = found.at;
     for due in new {
         let mut content = inputs.content(due, is_alone.then_some(before.as_slice()));

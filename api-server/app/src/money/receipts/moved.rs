@@ -46,8 +46,8 @@ pub(super) async fn of(
     .and_then(moved))
 }
 
-/// Returns the amount that did not change hands; `None` unless each order names the other. Before cluster version 3 they
-/// do so in texts, which people write too.
+/// Returns the amount that did not change hands; `None` unless each order names the other. Orders that were stored under
+/// cluster version 1 or 2 do so only in texts, which people write too.
 fn set_against(
     (old, old_ledger): BookingWithLedger<'_>,
     (new, new_ledger): BookingWithLedger<'_>,

@@ -8,18 +8,15 @@
 //!   mass          |  after `personal`        |
 //! ```
 //!
-//! All lanes run under the lease of one consumer. Its position means that every notification up to it is sent, as it does
-//! for servers of earlier releases, for `rowctl backup seal` and for alerts. A quick batch of tickets needs no
-//! reading ahead.
+//! All lanes run under the lease of one consumer. Its position means that every notification up to it is sent, which
+//! `rowctl backup seal` and the alerts rely on. A quick batch of tickets needs no reading ahead.
 //!
 //! The code handles these failures:
 //! - The server stops: the lanes begin no further booking, send or queue the emails of the open ones, and record how far
 //!   they have got. Only then is the lease given back.
 //! - The server dies, or loses its lease: each lane's bookmark tells the next server what to skip.
-//! - The preferred server waits for the lease: it gets it once the consumer has caught up with all lanes, since a server
-//!   of 0.2.0 may take it first.
-//! - A server of 0.2.0 or earlier has the lease: it sends everything, and no lane runs. If it takes over during a mailing,
-//!   it repeats what had overtaken that mailing, and loses nothing.
+//! - The preferred server waits for the lease: it gets it once the consumer has caught up with all lanes, so that it
+//!   repeats nothing even if a bookmark could not be written.
 //! - A mailing fails again and again: it is retried in its lane, and the faster ones go on.
 //! - Tickets and offers keep coming, so that one of their lanes is always sending: the automatic lane stops reading
 //!   ahead after a while (`Round::is_overdue`), and the consumer gets to its next batch.

@@ -9,7 +9,7 @@
 //! - A former holder writes late, or a restore brings old figures back: the holder reads them too, and corrects them.
 //! - Servers with other providers count other payments as unresolved: each consumer has its own attributes.
 //! - All servers reconcile a shard without a lease: each has its own count, and none stores it.
-//! - The cluster has version 1, or the attributes' shard is down: only the server's own shards are up to date.
+//! - The attributes' shard is down: only the server's own shards are up to date.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,8 +20,7 @@ use rowlock_client::{CLUSTER, Error};
 use rowlock_facts::attributes::keys::reconciler_backlog::SHARDS;
 use rowlock_facts::attributes::names::ReconcilerBacklog;
 use rowlock_facts::attributes::values::{ShardBacklog, UnresolvedPayment};
-use rowlock_facts::attributes::{self, Holder as _, Patch};
-use rowlock_proto::version::ClusterVersion;
+use rowlock_facts::attributes::{self, Patch};
 use tokio::time::Instant;
 
 use super::Reconciler;
@@ -156,12 +155,6 @@ impl Reconciler {
         };
         changed.retain(|&(shard, _)| is_in_holder(shard));
         if changed.is_empty() {
-            return Ok(());
-        }
-
-        // A refused command would cost a log entry at each attempt.
-        let holder_shard = app.inventory.shard_of(holder.stored().slot());
-        if app.inventory.cluster_version(holder_shard).await? < ClusterVersion::V2 {
             return Ok(());
         }
 

@@ -21,7 +21,6 @@
 //! - The lease ends during a round: running checks finish, no other begins, and the next round drops the shard's backlog.
 //! - The holder can't use a provider: it leaves its shards to servers that can (`withdrawal`).
 //! - An order has dates in several shards: each date is in the backlog of its own shard, and follows the lead's decision.
-//! - Servers of earlier releases reconcile every shard without a lease: that only costs calls.
 
 mod advance;
 mod backlog;
@@ -102,7 +101,7 @@ impl Reconciler {
         }
 
         if !self.lock_backlog().has_recorded_marks {
-            let is_recorded = ownership::record_start_of_marks(app).await == Ok(true);
+            let is_recorded = ownership::record_start_of_marks(app).await.is_ok();
             self.lock_backlog().has_recorded_marks = is_recorded;
         }
         self.continue_scans(app).await;
@@ -184,7 +183,7 @@ impl Reconciler {
             .await
         {
             Ok(_) => self.mark_reported(booking),
-            // The attempt has ended, or the next check repeats the report, also once an upgrade is finalised.
+            // The attempt has ended, or the next check repeats the report.
             Err(error) => {
                 tracing::debug!(%booking, %error, "reporting an unresolved payment failed")
             }
