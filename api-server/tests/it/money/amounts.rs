@@ -29,10 +29,7 @@ fn canadian_taxes(additional: Option<bool>) -> Value {
 
 impl Office {
     async fn new(currency: &str, balcony: u32) -> Self {
-        Self::on(Server::new(), currency, balcony).await
-    }
-
-    async fn on(server: Server, currency: &str, balcony: u32) -> Self {
+        let server = Server::new();
         let venue = server.venue().await;
         let prices = json!({"currency": currency, "prices": {"Balcony": balcony, "Floor": 250}});
         let event = server.event_with(&venue, prices).await;
@@ -248,20 +245,4 @@ async fn report_rows_carry_their_discounts_fees_and_refunds() {
         .rows[*].net == [70.0, 3.0], .rows[*].gross == [90.0, 0.0], .rows[*].listPrice == [200.0, 0.0]);
     http!(office.server, "organiser" POST "/bookings/{held}/refund" {"reason": "ill"} => 200);
     office.report().await;
-}
-
-#[tokio::test]
-async fn new_options_wait_for_the_upgrade_and_then_apply_to_old_bookings() {
-    let server = Server::at_version_1();
-    let office = Office::on(server, "EUR", 50).await;
-    check!(office.put("taxes", canadian_taxes(None)).await => 200);
-    check!(office.put("fees", json!({"fees": [{"name": "Service", "perPlace": 1, "waivedIfFree": false}]})).await
-        => 200);
-    check!(office.put("taxes", canadian_taxes(Some(true))).await => 409 "upgrade-not-finalized");
-    let bought = office.bought(&[0]).await;
-    let amount = json!({"amount": 10, "reason": "pillar"});
-    http!(office.server, "organiser" POST "/bookings/{bought}/refund" with amount => 409 "upgrade-not-finalized");
-    office.report().await;
-    office.server.cluster.finalize().await;
-    http!(office.server, "organiser" POST "/bookings/{bought}/refund" with amount => 200, .remainingAmount == 43.55);
 }

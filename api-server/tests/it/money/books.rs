@@ -1,19 +1,36 @@
 //! Receipts and both reports after chargebacks, moves, and refunds of different ticket types.
 
-use rowlock_client::types::Named;
+use rowlock_client::types::{BookingId, ChargebackOrder, EventId, Named, Tax};
 use rowlock_client::{CLUSTER, key};
 use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
+use super::old_records;
 use super::receipt_contents::text;
 use crate::cluster::Cluster;
 use crate::harness::{Reply, Server};
 
-/// An event whose seats cost 60.00 on the balcony and 90.00 on the floor, with 20 % of tax included.
+/// The references of chargebacks that take back 120.00 together, the amount of each, and its net amount and tax.
+const CHARGEBACKS: [(&[&str], u32, &str); 2] =
+    [(&["a"], 120, "$100.00|$20.00"), (&["a", "b"], 60, "$50.00|$10.00")];
+
+fn prices() -> Value {
+    json!({"prices": {"Balcony": 60, "Floor": 90}})
+}
+
+/// An event with these [`prices`], which include 20 % of tax.
 async fn event(server: &Server) -> String {
-    let prices = json!({"prices": {"Balcony": 60, "Floor": 90}});
-    let event = server.event_with(&server.venue().await, prices).await;
+    let event = server.event_with(&server.venue().await, prices()).await;
     server.set(&event, "taxes", json!({"taxes": [{"name": "VAT", "percent": 20}]})).await;
+    event
+}
+
+/// The same event in a cluster of an old version.
+async fn old_event(cluster: &Cluster) -> EventId {
+    let event = old_records::publish_event(cluster, prices()).await;
+    let name = "VAT".to_owned();
+    let vat = Tax { name, rate: 20_000, included: true, categories: Vec::new(), fees: Vec::new() };
+    cluster.set_taxes(event, vec![vat], CLUSTER, key::request_key()).await.unwrap();
     event
 }
 
@@ -32,28 +49,63 @@ async fn hold(server: &Server, event: &str, seats: &[usize]) -> Reply {
     http!(server, "organiser" POST "/events/{event}/bookings" {"seatIds": seats} => 201)
 }
 
+/// Checks the credit notes of `count` reversed chargebacks, and that the report has no money or tax left.
+async fn check_refunds_of_reversals(server: &Server, order: &str, count: usize, tax: &str) {
+    for number in 1..=count {
+        check!(text(server, order, &format!("?refund={number}")).await => has format!("VAT 20 % on {tax}"));
+    }
+    check!(tables(server).await => .total.refunds == 120.0, .total.tax == 0.0, .total.totalWithoutTax == 0.0,
+        .total.ticketsSold == 2, .total.ticketsReturned == 2, .taxes[*].kind == ["rate"]);
+}
+
 #[tokio::test]
 async fn refund_after_a_reversed_chargeback_has_the_tax_of_its_sale() {
-    for version in [ClusterVersion::V2, ClusterVersion::V3] {
-        for (cases, amount, tax) in
-            [(&["a"][..], 120, "$100.00|$20.00"), (&["a", "b"], 60, "$50.00|$10.00")]
-        {
-            let server = Server::resumed(Cluster::at_version(version), "");
-            let event = event(&server).await;
-            let order = server.buy(&event, "alice").await;
-            for case in cases {
-                charge_back(&server, &order, case, amount).await;
-            }
-            http!(server, "organiser" POST "/events/{event}/cancel" => 200);
-            check!(tables(&server).await => .total.total == 0.0, .total.tax == 0.0);
-            for (number, case) in (1..).zip(cases) {
-                server.cluster.advance(1_000);
-                http!(server, "organiser" POST "/bookings/{order}/chargebacks/{case}/reverse" => 200);
-                check!(text(&server, &order.id(), &format!("?refund={number}")).await => has format!("VAT 20 % on {tax}"));
-            }
-            check!(tables(&server).await => .total.refunds == 120.0, .total.tax == 0.0, .total.totalWithoutTax == 0.0,
-                .total.ticketsSold == 2, .total.ticketsReturned == 2, .taxes[*].kind == ["rate"]);
+    for (cases, amount, tax) in CHARGEBACKS {
+        let server = Server::new();
+        let event = event(&server).await;
+        let order = server.buy(&event, "alice").await;
+        for case in cases {
+            charge_back(&server, &order, case, amount).await;
         }
+        http!(server, "organiser" POST "/events/{event}/cancel" => 200);
+        check!(tables(&server).await => .total.total == 0.0, .total.tax == 0.0);
+
+        for (count, case) in (1..).zip(cases) {
+            server.cluster.advance(1_000);
+            http!(server, "organiser" POST "/bookings/{order}/chargebacks/{case}/reverse" => 200);
+            check!(text(&server, &order.id(), &format!("?refund={count}")).await => has format!("VAT 20 % on {tax}"));
+        }
+        check_refunds_of_reversals(&server, &order.id(), cases.len(), tax).await;
+    }
+}
+
+#[tokio::test]
+async fn refund_of_a_reversal_that_version_2_stored_has_the_tax_of_its_sale() {
+    for (cases, amount, tax) in CHARGEBACKS {
+        let cluster = Cluster::at_version(ClusterVersion::V2);
+        let event = old_event(&cluster).await;
+        let order = old_records::sell_online(&cluster, event, &[0, 1]).await;
+        for &case in cases {
+            let (reference, reason) = (case.to_owned(), "fraud".to_owned());
+            let taken =
+                ChargebackOrder { reference, amount: u64::from(amount) * 100, reason, void: false };
+            cluster.mark_chargeback(order, taken, CLUSTER, key::request_key()).await.unwrap();
+        }
+        cluster.cancel_event(event, CLUSTER, key::request_key()).await.unwrap();
+
+        for (number, case) in (1..).zip(cases) {
+            cluster.advance(1_000);
+            cluster.reverse_chargeback(order, case, CLUSTER, key::request_key()).await.unwrap();
+            let refund = format!("re_{number}");
+            cluster
+                .settle_refund(order, number, &refund, CLUSTER, key::request_key())
+                .await
+                .unwrap();
+        }
+        cluster.finalize().await;
+
+        let server = Server::resumed(cluster, "");
+        check_refunds_of_reversals(&server, &order.to_string(), cases.len(), tax).await;
     }
 }
 
@@ -71,12 +123,21 @@ async fn chargeback_of_a_desk_sale_keeps_its_tender_and_is_credited_once() {
     check!(text(&server, &order.id(), "?refund=1").await => has "Refunded with another credit note", lacks "VAT");
 }
 
+/// Checks the documents of a move from tickets of 120.00 to tickets of 150.00, whose difference was paid in cash.
+async fn check_receipts_of_move(server: &Server, old: BookingId, new: BookingId) {
+    let [from, to] = [old, new].map(|id| id.reference().to_string());
+    check!(text(server, &old.to_string(), "?refund=0").await => lacks "Refunded",
+        has [format!("Moved to order {to}|Set against that order: $120.00"), "VAT 20 % on $100.00|$20.00"]);
+    check!(text(server, &new.to_string(), "").await => has ["Total|$150.00", "VAT 20 % on $125.00|$25.00"],
+        has format!("Moved from order {from}|Set against that order: $120.00|Paid in cash"), text ends ": $30.00");
+    http!(server, "organiser" GET "/bookings/{new}/receipts"
+        => .receipts len 1, .receipts[0].moved == {"bookingReference": from, "amount": 120.0});
+}
+
 #[tokio::test]
 async fn receipts_of_a_move_name_the_other_order_and_only_the_cash_that_changed_hands() {
-    for (version, carries) in
-        [(ClusterVersion::V2, false), (ClusterVersion::V3, false), (ClusterVersion::V3, true)]
-    {
-        let server = Server::resumed(Cluster::at_version(version), "");
+    for carries in [false, true] {
+        let server = Server::new();
         let old = server.buy(&event(&server).await, "alice").await;
         let new = hold(&server, &event(&server).await, &[0, 3]).await;
         let mut body = json!({"toBookingId": new.id(), "tender": "cash"});
@@ -84,14 +145,20 @@ async fn receipts_of_a_move_name_the_other_order_and_only_the_cash_that_changed_
             body["carryPayment"] = json!(true);
         }
         http!(server, "organiser" POST "/bookings/{old}/move" with body => 200);
-        let [from, to] = [&old, &new].map(|it| it.text_at("/bookingReference"));
-        check!(text(&server, &old.id(), "?refund=0").await => lacks "Refunded",
-            has [format!("Moved to order {to}|Set against that order: $120.00"), "VAT 20 % on $100.00|$20.00"]);
-        check!(text(&server, &new.id(), "").await => has ["Total|$150.00", "VAT 20 % on $125.00|$25.00"],
-            has format!("Moved from order {from}|Set against that order: $120.00|Paid in cash"), text ends ": $30.00");
-        http!(server, "organiser" GET "/bookings/{new}/receipts"
-            => .receipts len 1, .receipts[0].moved == {"bookingReference": from, "amount": 120.0});
+
+        check_receipts_of_move(&server, old.id().parse().unwrap(), new.id().parse().unwrap()).await;
     }
+}
+
+#[tokio::test]
+async fn receipts_of_a_move_that_version_2_stored_name_the_other_order() {
+    let cluster = Cluster::at_version(ClusterVersion::V2);
+    let (first, second) = (old_event(&cluster).await, old_event(&cluster).await);
+    let old = old_records::sell_online(&cluster, first, &[0, 1]).await;
+    let new = old_records::move_by_texts(&cluster, old, second, &[0, 3]).await;
+    cluster.finalize().await;
+
+    check_receipts_of_move(&Server::resumed(cluster, ""), old, new).await;
 }
 
 #[tokio::test]

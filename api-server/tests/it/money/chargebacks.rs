@@ -59,7 +59,7 @@ async fn expect_tickets(server: &Server, booking: &str, statuses: &[&str]) {
 
 #[tokio::test]
 async fn chargebacks_that_add_up_to_the_price_close_every_door_until_one_is_reversed() {
-    for version in [ClusterVersion::V3, ClusterVersion::NEWEST] {
+    for version in [ClusterVersion::MINIMUM, ClusterVersion::NEWEST] {
         let server = &Server::resumed(Cluster::at_version(version), "");
         let event = server.event().await;
         let paid = server.buy(&event, "alice").await;

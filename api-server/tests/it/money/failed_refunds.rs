@@ -1,16 +1,17 @@
 //! Refunds that fail at the payment provider after it has reported them as paid.
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use rowlock_client::CLUSTER;
 use rowlock_client::key::request_key;
 use rowlock_client::types::BookingId;
-use rowlock_proto::version::ClusterVersion;
+use rowlock_facts::attributes::keys::booking::REFUND_REFUSALS;
+use rowlock_facts::attributes::values::{RefundRefusal, RefusalKind};
+use rowlock_facts::attributes::{self, Patch};
+use rowlock_proto::ErrorCode;
 use serde_json::{Value, json};
 
-use crate::cluster::Cluster;
 use crate::harness::Server;
 use crate::payments::paypal;
 use crate::payments::provider_webhooks::tell;
@@ -28,16 +29,15 @@ struct Order {
 }
 
 impl Order {
-    async fn paid(version: ClusterVersion) -> Self {
-        let psp = Psp::start().await.unwrap();
-        let server = Server::over(Cluster::at_version(version), Arc::new(psp.client(false)));
+    async fn paid() -> Self {
+        let (psp, server) = Server::with_stripe(false).await;
         let id = server.buy(&server.event().await, "alice").await.id().parse().unwrap();
         Self { psp, server, id }
     }
 
     /// Stripe has paid the first seat back, as `re_0`.
     async fn refunded() -> Self {
-        let order = Self::paid(ClusterVersion::NEWEST).await;
+        let order = Self::paid().await;
         order.refund(0).await;
         order
     }
@@ -123,7 +123,7 @@ async fn p6_slow_server_cannot_settle_a_refund_whose_failure_has_overtaken_it() 
     for (manual, refund, reference) in
         [(0, "re_0", "re_0"), (5_000, "re_1", "re_1, the rest refunded elsewhere")]
     {
-        let order = Order::paid(ClusterVersion::NEWEST).await;
+        let order = Order::paid().await;
         if manual > 0 {
             order.psp.refund_manually("pi_0", manual);
         }
@@ -156,23 +156,20 @@ async fn refund_that_fails_three_times_is_left_to_staff_at_once() {
 }
 
 #[tokio::test]
-async fn p6_refund_is_not_left_to_staff_while_servers_that_never_give_up_may_run() {
-    let order = Order::paid(ClusterVersion::V3).await;
+async fn p6_pending_refund_that_fails_three_times_is_left_to_staff() {
+    let order = Order::paid().await;
     let Order { psp, server, id } = &order;
     psp.set_insufficient_funds();
     order.refund(0).await;
-    for refund in ["re_0", "re_1", "re_2"] {
-        order.fail(refund).await;
-    }
+    order.fail("re_0").await;
+    order.fail("re_1").await;
 
-    // A server of 0.2.0 makes this fourth request too, under the same key.
-    assert_eq!(order.at_stripe(), (0, 4));
-    http!(server, "organiser" POST "/bookings/{id}/refunds/0/settle" {"reference": "transfer 7"} => 409);
+    let settle = format!("/bookings/{id}/refunds/0/settle");
+    http!(server, "organiser" POST settle {"reference": "transfer 7"} => 409);
 
-    server.cluster.finalize().await;
-    order.fail("re_3").await;
-    http!(server, "organiser" POST "/bookings/{id}/refunds/0/settle" {"reference": "transfer 7"} => 200);
-    assert_eq!(order.at_stripe(), (0, 4));
+    order.fail("re_2").await;
+    http!(server, "organiser" POST settle {"reference": "transfer 7"} => 200);
+    assert_eq!(order.at_stripe(), (0, 3));
 }
 
 #[tokio::test]
@@ -221,21 +218,47 @@ async fn p6_only_the_date_whose_refund_has_failed_is_paid_again() {
 }
 
 #[tokio::test]
-async fn p6_failure_before_version_4_is_left_to_staff_also_after_the_upgrade() {
-    let order = Order::paid(ClusterVersion::V3).await;
-    let Order { server, id, .. } = &order;
+async fn p6_failure_that_the_cluster_cannot_record_is_left_to_staff() {
+    let order = Order::paid().await;
+    let Order { psp, server, id } = &order;
+    psp.fail_next("refund", Fault::DoneUnanswered);
     order.refund(0).await;
-    let failure = order.fail("re_0").await;
 
-    server.cluster.finalize().await;
-    check!(tell(server, &failure).await => 200);
+    for number in 0.. {
+        let attempt = format!("attempt-{number}");
+        let reporting =
+            server.cluster.report_refund(*id, 0, &attempt, true, CLUSTER, request_key());
+        if let Err(error) = reporting.await {
+            assert_eq!(error.code(), Some(ErrorCode::RefundLimitReached));
+            break;
+        }
+    }
+    server.cluster.settle_refund(*id, 0, "re_0", CLUSTER, request_key()).await.unwrap();
+
+    order.fail("re_0").await;
     http!(server, "organiser" GET "/bookings/{id}" => .refunds[0].status == "PAID",
         .refunds[0].providerRefusal.reason == "expired_or_canceled_card", .refunds[0].providerRefusal.forGood == true);
     assert_eq!(order.at_stripe(), (0, 1));
 }
 
 #[tokio::test]
-async fn p6_failure_that_an_earlier_release_left_to_staff_is_not_paid_after_another_webhook() {
+async fn p6_failure_with_a_stored_mark_for_staff_is_not_paid_when_its_webhook_is_repeated() {
+    let order = Order::refunded().await;
+    let Order { psp, server, id } = &order;
+    let failure = psp.fail_refund("re_0");
+
+    let reason = "expired_or_canceled_card".to_owned();
+    let mark =
+        RefundRefusal { at_ms: server.cluster.clock_ms(), kind: RefusalKind::Returned, reason };
+    let patch = Patch::default().set(REFUND_REFUSALS.of(&0), mark);
+    attributes::write(&server.cluster, *id, patch, CLUSTER, request_key()).await.unwrap();
+
+    check!(tell(server, &failure).await => 200);
+    assert_eq!((order.reference().await.as_str(), order.at_stripe()), ("re_0", (0, 1)));
+}
+
+#[tokio::test]
+async fn p6_failure_that_was_left_to_staff_without_a_mark_is_not_paid_after_another_webhook() {
     let order = Order::refunded().await;
     order.psp.fail_refund("re_0");
     order.refund(1).await;

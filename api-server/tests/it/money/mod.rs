@@ -7,6 +7,7 @@ mod chargebacks;
 mod dry_runs;
 mod failed_refunds;
 mod manual_refunds;
+pub(crate) mod old_records;
 mod owed_refunds;
 mod receipt_contents;
 mod receipts;

@@ -1,14 +1,15 @@
 //! Refunds that the payment provider refuses: the pause before the next request, and what staff see and may do.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use api_app::money::payment::refunds::pay_owed;
-use rowlock_client::types::BookingId;
-use rowlock_proto::version::ClusterVersion;
+use rowlock_client::CLUSTER;
+use rowlock_client::key::request_key;
+use rowlock_client::types::{BookingId, Named};
 use tokio::time::Instant;
 
-use crate::cluster::Cluster;
 use crate::harness::Server;
 use crate::operations::logs::Log;
 use crate::payments::paypal;
@@ -21,16 +22,15 @@ const HOUR: Duration = Duration::from_secs(3_600);
 const MINUTE_MS: u64 = 60_000;
 
 /// Alice has paid 160.00 at Stripe.
-async fn paid(version: ClusterVersion) -> (Psp, Server, BookingId) {
-    let psp = Psp::start().await.unwrap();
-    let server = Server::over(Cluster::at_version(version), Arc::new(psp.client(false)));
+async fn paid() -> (Psp, Server, BookingId) {
+    let (psp, server) = Server::with_stripe(false).await;
     let id = server.buy(&server.event().await, "alice").await.id().parse().unwrap();
     (psp, server, id)
 }
 
 /// Stripe has refused to refund Alice's payment, and would pay if it were asked again.
 async fn refused() -> (Psp, Server, BookingId) {
-    let (psp, server, id) = paid(ClusterVersion::NEWEST).await;
+    let (psp, server, id) = paid().await;
     psp.refuse_refunds(1);
     http!(server, "organiser" POST "/bookings/{id}/refund" {"reason": "ill"}
         => .refunds[0].status == "OWED", .refunds[0].providerRefusal.reason == "charge_disputed");
@@ -69,10 +69,17 @@ async fn refused_refund_waits_an_hour_also_after_a_take_over() {
 
 #[tokio::test]
 async fn refused_refund_waits_although_the_cluster_cannot_store_the_refusal() {
-    let (psp, server, id) = paid(ClusterVersion::V1).await;
+    let (psp, server, id) = paid().await;
     psp.refuse_refunds(u32::MAX);
-    http!(server, "organiser" POST "/bookings/{id}/refund" {"reason": "ill"} => .refunds[0].status == "OWED");
+    let calls = psp.calls();
+    let all = Named { places: &[], seats: &[] };
+    server.cluster.refund_places(id, all, "ill", false, CLUSTER, request_key()).await.unwrap();
+
+    server.cluster.faults.commands_left.store(0, Ordering::SeqCst);
     until_put_off(&server, id).await;
+
+    assert!(psp.calls() > calls);
+    http!(server, "organiser" GET "/bookings/{id}" => .refunds[0].status == "OWED", lacks "providerRefusal");
 }
 
 #[tokio::test]
@@ -88,7 +95,7 @@ async fn managers_see_the_reason_and_the_buyer_does_not() {
 
 #[tokio::test]
 async fn outage_is_no_refusal_and_is_retried_soon() {
-    let (psp, server, id) = paid(ClusterVersion::NEWEST).await;
+    let (psp, server, id) = paid().await;
     psp.set_down(true);
     http!(server, "organiser" POST "/bookings/{id}/refund" {"reason": "ill"}
         => .refunds[0].status == "OWED", lacks "providerRefusal");
@@ -102,7 +109,7 @@ async fn outage_is_no_refusal_and_is_retried_soon() {
 #[tokio::test]
 async fn refund_with_lasting_server_errors_blocks_no_later_one_and_is_settled_by_hand_after_a_day()
 {
-    let (psp, server, id) = paid(ClusterVersion::NEWEST).await;
+    let (psp, server, id) = paid().await;
     psp.break_refunds(2);
     let (refund, settle) =
         (format!("/bookings/{id}/refund"), format!("/bookings/{id}/refunds/0/settle"));
@@ -149,7 +156,7 @@ async fn refusal_is_forgotten_once_the_provider_accepts_the_refund() {
 async fn end_of_a_dispute_or_an_inquiry_ends_the_wait() {
     for (open, closed) in [("needs_response", "won"), ("warning_needs_response", "warning_closed")]
     {
-        let (psp, server, id) = paid(ClusterVersion::NEWEST).await;
+        let (psp, server, id) = paid().await;
         psp.dispute("dp_1", "pi_0", 3_000, open);
         check!(tell(&server, &psp.events().pop().unwrap()).await => 200);
         psp.refuse_refunds(1);

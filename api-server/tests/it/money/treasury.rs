@@ -209,8 +209,8 @@ async fn report_is_for_managers_and_refuses_bad_periods() {
 }
 
 #[tokio::test]
-async fn desk_hold_has_fees_unless_it_asks_for_none_under_version_2() {
-    let server = Server::at_version_1();
+async fn desk_hold_has_fees_unless_it_asks_for_none() {
+    let server = Server::new();
     let event = server.event().await;
     let (seats, path) = (server.seats(&event).await, format!("/events/{event}/bookings"));
     let hold = async |seat: usize, key: &str, without: Option<bool>| {
@@ -220,10 +220,7 @@ async fn desk_hold_has_fees_unless_it_asks_for_none_under_version_2() {
     check!(hold(0, "", Some(true)).await => success, .totalAmount == 80.0);
     let fees = json!({"fees": [{"name": "Fee", "perPlace": 1.5}]});
     server.set(&event, "fees", fees).await;
-    check!(hold(1, "", Some(true)).await => 409 "upgrade-not-finalized");
 
-    server.cluster.finalize().await;
-    // The refused hold has left its seat available.
     let held = check!(hold(1, "k1", Some(true)).await => success, .totalAmount == 80.0);
     check!(hold(1, "k1", Some(true)).await
         => success, .bookingId == held.at("/bookingId"), .totalAmount == held.at("/totalAmount"));

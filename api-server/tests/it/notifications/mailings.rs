@@ -471,7 +471,7 @@ async fn handover_after_a_mailing_repeats_no_ticket_even_without_bookmarks() {
     };
     tokio::join!(Box::pin(lanes.changes(SHARD, &mailing)), Box::pin(overtake)).0.unwrap();
 
-    // The consumer acknowledges this revision before it hands over, and a server of 0.2.0 sends everything after it.
+    // The consumer acknowledges this revision before it hands over, and without bookmarks everything after it is sent.
     server.send_emails_after(lanes.furthest_revision(SHARD).unwrap()).await;
     assert_eq!((post.count(ANN), post.count("fan")), (1, 3));
 }
@@ -500,12 +500,12 @@ async fn bookmark_whose_write_failed_is_written_after_the_next_change() {
 }
 
 #[tokio::test]
-async fn rollback_in_a_mailing_loses_nothing_and_the_next_upgrade_repeats_nothing() {
+async fn take_over_without_bookmarks_loses_nothing_and_the_next_one_repeats_nothing() {
     let post = Post::holding_fans();
     let server = post.server(&Cluster::new());
     let position = Box::pin(die_in_a_mailing(&post, &server)).await;
 
-    // A server of 0.2.0 knows no bookmarks, and sends everything after the consumer's position.
+    // Without bookmarks, everything after the consumer's position is sent.
     server.send_emails_after(position).await;
     assert_eq!((post.count(ANN), post.count("fan")), (2, 3));
     let ids =

@@ -1,10 +1,13 @@
 //! Organisers' messages to ticket holders: they name their author, and have a budget.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
+use api_base::email::Email;
 use api_payments::sandbox::Sandbox;
 use clap::Parser as _;
 use rowlock_api_server::config::Config;
+use rowlock_client::types::OrganisationId;
 use rowlock_client::{CLUSTER, key};
 use serde_json::json;
 
@@ -110,14 +113,21 @@ async fn messages_and_resent_tickets_share_the_budget_of_emails() {
 }
 
 #[tokio::test]
-async fn each_server_keeps_the_budget_until_the_upgrade_is_finalised() {
-    let server = Server::at_version_1();
-    server.add_user("alice").await;
-    let (event, _) = event_with_holder(&server, &server.venue().await, "").await;
-    for number in 0..5 {
-        check!(write(&server, &event, number).await => .sent == 1);
-    }
-    assert_over(&write(&server, &event, "one more").await, "event-messages");
+async fn server_keeps_the_budget_of_emails_itself_while_the_cluster_cannot_count() {
+    let server = Server::with(|options| options.email_limits.seller_emails = 1);
+    server.cluster.faults.commands_left.store(0, Ordering::SeqCst);
+    let submit = async |seller| {
+        let email = Email { to: "ann@example.org".to_owned(), ..Email::default() };
+        let seller = Some(OrganisationId(seller));
+        server.app.email_queue.submit_for(&server.app.inventory, seller, email).await
+    };
+
+    submit(1).await.unwrap();
+    // This email would have to wait, and the server has no folder to keep it in.
+    submit(1).await.unwrap_err();
+    submit(2).await.unwrap();
+
+    assert_eq!(server.emails().len(), 2);
 }
 
 #[tokio::test]

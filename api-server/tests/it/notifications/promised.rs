@@ -4,8 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use api_app::delivery::email_queue::Priority;
 use api_app::notify;
-use api_base::email::Fault;
+use api_base::email::{Email, Fault};
+use rowlock_client::budgets::DAY_MS;
 use rowlock_client::email_queue::QueuedEmail;
 use rowlock_client::types::ShardId;
 use rowlock_proto::version::ClusterVersion;
@@ -15,7 +17,7 @@ use super::queue::Refusing;
 use crate::cluster::Cluster;
 use crate::harness::Server;
 use crate::support::seasons::{Season, Subscriber};
-use crate::support::transfers::{ANN, BEN, Order};
+use crate::support::transfers::{ANN, BEN};
 
 const RESET: &str = "/auth/password-reset";
 
@@ -31,9 +33,10 @@ async fn sent_by_successor(cluster: &Cluster) -> String {
     next.emails().concat()
 }
 
-/// Adds ever smaller entries, until not even one byte fits.
-async fn fill_queue(cluster: &Cluster) {
+/// Adds ever smaller entries, until not even one byte fits. They are not due, so no server removes them.
+pub(super) async fn fill_queue(cluster: &Cluster) {
     let mut filler = QueuedEmail::default();
+    filler.due_ms = cluster.clock_ms() + DAY_MS;
     for bytes in (0..20).rev().map(|power| 1 << power) {
         filler.content = vec![0; bytes];
         while cluster.queue_email(&filler, u64::MAX).await.is_ok() {
@@ -111,7 +114,7 @@ async fn reset_makes_the_same_calls_and_fails_alike_for_known_and_unknown_addres
 
 #[tokio::test]
 async fn reset_before_version_5_takes_the_same_time_for_any_address_and_stores_a_plain_email() {
-    let server = without_mail_server(&Cluster::at_version(ClusterVersion::V4));
+    let server = without_mail_server(&Cluster::at_version(ClusterVersion::MINIMUM));
     http!(server, anyone POST "/auth/register" {"email": ANN, "password": "correct horse"} => 201);
 
     tokio::time::pause();
@@ -127,11 +130,13 @@ async fn reset_before_version_5_takes_the_same_time_for_any_address_and_stores_a
 
 #[tokio::test]
 async fn email_that_only_memory_could_keep_is_refused() {
-    let server = without_mail_server(&Cluster::at_version(ClusterVersion::V2));
-    let order = Order::new(&server).await;
+    let server = without_mail_server(&Cluster::new());
+    server.cluster.faults.commands_left.store(0, Ordering::SeqCst);
 
-    http!(server, "organiser" POST ("{}/resend", order.path()) => 503);
+    let email = Email { to: ANN.to_owned(), ..Email::default() };
+    let submit = server.app.email_queue.submit(&server.app.inventory, email, Priority::Personal);
 
+    assert_eq!(Box::pin(submit).await.unwrap_err().status(), 503);
     assert_eq!(server.app.email_queue.unshared(), 0);
 }
 

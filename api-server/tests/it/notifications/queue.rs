@@ -16,7 +16,6 @@ use rowlock_client::budgets::DAY_MS;
 use rowlock_client::consume::Handle as _;
 use rowlock_client::email_queue::QueuedEmail;
 use rowlock_client::types::ShardId;
-use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
 use crate::cluster::Cluster;
@@ -105,8 +104,10 @@ async fn email_whose_server_dies_during_the_attempt_is_sent_after_its_lease() {
 }
 
 #[tokio::test]
-async fn folder_of_an_earlier_release_is_encrypted_at_once_and_moved_after_the_upgrade() {
-    let (cluster, disk) = (Cluster::at_version(ClusterVersion::V2), tempfile::tempdir().unwrap());
+async fn unencrypted_files_in_the_folder_are_encrypted_at_once_and_moved_when_the_cluster_takes_them()
+ {
+    let (cluster, disk) = (Cluster::new(), tempfile::tempdir().unwrap());
+    cluster.faults.commands_left.store(0, Ordering::SeqCst);
     let old = json!({"email": {"dedupKey": "a", "to": ANN, "text": LINK}, "priority": "personal",
         "queuedMs": api_base::time::now_ms()});
     std::fs::write(disk.path().join("1-a.json"), old.to_string()).unwrap();
@@ -116,7 +117,8 @@ async fn folder_of_an_earlier_release_is_encrypted_at_once_and_moved_after_the_u
     let restarted = deferring(&cluster, Some(disk.path())).await;
     notify::send_queued(&restarted.app, DAY).await;
     check!(restarted.metrics().await => has "rowlock_emails_queued 2");
-    cluster.finalize().await;
+
+    cluster.faults.commands_left.store(u64::MAX, Ordering::SeqCst);
     notify::send_queued(&restarted.app, Duration::ZERO).await;
     assert!(files(disk.path()).is_empty());
     check!(restarted.metrics().await => has ["rowlock_emails_queued 0", "rowlock_shared_emails_queued 2"]);
@@ -165,17 +167,20 @@ async fn restore_sends_queued_emails_unless_the_backup_is_old() {
 }
 
 #[tokio::test]
-async fn deleted_account_loses_its_queued_emails() {
-    for version in [ClusterVersion::V2, ClusterVersion::V3] {
-        let disk = tempfile::tempdir().unwrap();
-        let server = deferring(&Cluster::at_version(version), Some(disk.path())).await;
-        let made = http!(server, anyone POST "/auth/register" {"email": BEN, "password": "correct horse"} => 201);
-        submit(&server, ANN).await;
-        http!(server, token_in(made) DELETE "/users/me" {"password": "correct horse"} => 204);
-        server.cluster.finalize().await;
-        notify::send_queued(&server.app, Duration::ZERO).await;
-        check!(successor(&server.cluster).await.emails().concat() => has ANN, lacks BEN);
-    }
+async fn deleted_account_loses_its_emails_in_the_cluster_and_in_the_folder() {
+    let disk = tempfile::tempdir().unwrap();
+    let server = deferring(&Cluster::new(), Some(disk.path())).await;
+    let made = http!(server, anyone POST "/auth/register" {"email": BEN, "password": "correct horse"} => 201);
+
+    server.cluster.faults.commands_left.store(0, Ordering::SeqCst);
+    submit(&server, ANN).await;
+    submit(&server, BEN).await;
+    server.cluster.faults.commands_left.store(u64::MAX, Ordering::SeqCst);
+    assert_eq!((queued(&server.cluster).await, files(disk.path()).len()), (1, 2));
+
+    http!(server, token_in(made) DELETE "/users/me" {"password": "correct horse"} => 204);
+    notify::send_queued(&server.app, Duration::ZERO).await;
+    check!(successor(&server.cluster).await.emails().concat() => has ANN, lacks BEN);
 }
 
 #[tokio::test]
@@ -254,27 +259,24 @@ async fn pass_a_day(server: &Server) {
 
 #[tokio::test]
 async fn new_dates_beyond_the_budget_are_merged_and_sent_the_next_day() {
-    for version in [ClusterVersion::V2, ClusterVersion::V3] {
-        let cluster = Cluster::at_version(version);
-        let server = Server::of_cluster(&cluster, |options| options.email_limits.seller_emails = 4);
-        let event = server.event().await;
-        for (number, seat) in server.seats(&event).await[..3].iter().enumerate() {
-            sell_at_desk(&server, &event, seat, &format!("{number}@example.org")).await;
-        }
-        for day in [21, 22, 23, 22, 23] {
-            let date = format!("2099-12-{day}T19:00:00Z");
-            notified(&server, async || {
-                http!(server, "organiser" PATCH "/events/{event}" {"date": date} => 200);
-            })
-            .await;
-        }
-        notify::send_queued(&server.app, DAY).await;
-        assert_eq!(server.emails().len(), 4);
-        pass_a_day(&server).await;
-        let emails = server.emails();
-        let last = emails.iter().filter(|it| it.contains("moved to Wednesday, 23 December"));
-        assert_eq!((emails.len(), last.count()), (7, 3));
+    let server = Server::with(|options| options.email_limits.seller_emails = 4);
+    let event = server.event().await;
+    for (number, seat) in server.seats(&event).await[..3].iter().enumerate() {
+        sell_at_desk(&server, &event, seat, &format!("{number}@example.org")).await;
     }
+    for day in [21, 22, 23, 22, 23] {
+        let date = format!("2099-12-{day}T19:00:00Z");
+        notified(&server, async || {
+            http!(server, "organiser" PATCH "/events/{event}" {"date": date} => 200);
+        })
+        .await;
+    }
+    notify::send_queued(&server.app, DAY).await;
+    assert_eq!(server.emails().len(), 4);
+    pass_a_day(&server).await;
+    let emails = server.emails();
+    let last = emails.iter().filter(|it| it.contains("moved to Wednesday, 23 December"));
+    assert_eq!((emails.len(), last.count()), (7, 3));
 }
 
 #[tokio::test]
@@ -360,21 +362,16 @@ async fn messages_are_refused_before_they_fill_the_queue() {
 
 #[tokio::test]
 async fn deleted_guest_loses_the_queued_emails_of_their_order_and_no_others() {
-    for version in [ClusterVersion::V2, ClusterVersion::V3] {
-        let disk = tempfile::tempdir().unwrap();
-        let server = deferring(&Cluster::at_version(version), Some(disk.path())).await;
-        let order = Order::new(&server).await;
-        check!(order.send(0, BEN).await => success);
-        server.send_emails().await;
-        http!(server, "organiser" POST ("/events/{}/messages", order.event) {"subject": "Parking", "text": "None"} => success);
-        submit(&server, ANN).await;
-        check!(order.take_back(0).await => success);
-        http!(server, "organiser" DELETE ("{}/buyer", order.path()) => success);
-        server.cluster.finalize().await;
-        notify::send_queued(&server.app, Duration::ZERO).await;
-        check!(successor(&server.cluster).await.emails().concat()
-            => has [LINK, "Your address was removed"], lacks ["Parking", "Subject: Your tickets"]);
-    }
+    let server = deferring(&Cluster::new(), None).await;
+    let order = Order::new(&server).await;
+    check!(order.send(0, BEN).await => success);
+    server.send_emails().await;
+    http!(server, "organiser" POST ("/events/{}/messages", order.event) {"subject": "Parking", "text": "None"} => success);
+    submit(&server, ANN).await;
+    check!(order.take_back(0).await => success);
+    http!(server, "organiser" DELETE ("{}/buyer", order.path()) => success);
+    check!(successor(&server.cluster).await.emails().concat()
+        => has [LINK, "Your address was removed"], lacks ["Parking", "Subject: Your tickets"]);
 }
 
 #[tokio::test]

@@ -1,5 +1,6 @@
 //! Email by SMTP, against a mail server on loopback that has the usual troubles.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -9,7 +10,6 @@ use api_base::email::smtp::Smtp;
 use api_base::email::{Email, Fault, Mailer};
 use api_testing::smtp_double::{self, CLOSE, END, HANG, Step};
 use rowlock_client::types::ShardId;
-use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
@@ -225,10 +225,12 @@ async fn recipients_that_always_fail_hold_up_no_other_email() {
 }
 
 #[tokio::test]
-async fn email_in_the_folder_is_sent_after_a_restart_before_the_upgrade() {
+async fn email_in_the_folder_is_sent_after_a_restart_while_the_cluster_takes_none() {
+    let cluster = Cluster::new();
+    cluster.faults.commands_left.store(0, Ordering::SeqCst);
     let dir = tempfile::tempdir().unwrap();
     let start = async |smtp: Smtp| {
-        let server = Server::of_cluster(&Cluster::at_version(ClusterVersion::V2), |options| {
+        let server = Server::of_cluster(&cluster, |options| {
             options.mailer = Arc::new(smtp);
             options.email_queue_dir = Some(dir.path().join("queue"));
         });

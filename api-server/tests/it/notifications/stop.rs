@@ -8,9 +8,9 @@ use api_app::notify::{self, Lanes, Transport};
 use api_base::email::Email;
 use rowlock_client::consume::Handle as _;
 use rowlock_client::types::ShardId;
-use rowlock_proto::version::ClusterVersion;
 use tokio_util::sync::CancellationToken;
 
+use super::promised::fill_queue;
 use crate::cluster::Cluster;
 use crate::harness::{Server, pass, until};
 use crate::support::transfers::{ANN, Order};
@@ -71,16 +71,18 @@ async fn sent_by_successor(cluster: &Cluster) -> usize {
 
 #[tokio::test]
 async fn ticket_without_a_connection_goes_to_the_queue_or_else_stays_in_the_feed() {
-    for has_queue in [true, false] {
-        let version = if has_queue { ClusterVersion::NEWEST } else { ClusterVersion::V2 };
-        let cluster = Cluster::at_version(version);
+    for has_room in [true, false] {
+        let cluster = Cluster::new();
+        if !has_room {
+            fill_queue(&cluster).await;
+        }
         let server = new_server(&cluster).await;
         Order::new(&server).await;
 
         let _taken = take_all_connections(&server).await;
         Box::pin(stop_after(&server, until_an_email_waits(&server))).await;
 
-        if has_queue {
+        if has_room {
             assert_eq!(queued(&cluster).await, 1);
         }
         assert_eq!(server.app.email_queue.unshared(), 0);
@@ -110,8 +112,11 @@ async fn email_of_a_request_without_a_connection_is_due_at_once_for_the_next_ser
 
 #[tokio::test]
 async fn email_of_a_request_after_the_stop_is_sent_only_if_the_cluster_does_not_take_it() {
-    for (version, sent) in [(ClusterVersion::NEWEST, (0, 1)), (ClusterVersion::V2, (1, 0))] {
-        let cluster = Cluster::at_version(version);
+    for (has_room, sent) in [(true, (0, 1)), (false, (1, 0))] {
+        let cluster = Cluster::new();
+        if !has_room {
+            fill_queue(&cluster).await;
+        }
         let server = new_server(&cluster).await;
         Box::pin(stop_after(&server, std::future::ready(()))).await;
 

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use crate::cluster::Cluster;
 use crate::harness::{Server, changed};
 use crate::mime::Part;
+use crate::money::old_records;
 use crate::support::transfers::{ANN, BEN, Order, emails_to};
 
 const TEXT: &str = "text/plain";
@@ -109,7 +110,7 @@ fn calendar_entries(email: &Part) -> [&Part; 2] {
 #[tokio::test]
 async fn move_brings_the_tickets_cancels_the_old_entry_and_promises_no_refund() {
     for options in [json!({}), json!({"carryPayment": true})] {
-        let server = Server::resumed(Cluster::at_version(ClusterVersion::V3), "");
+        let server = Server::new();
         let order = Order::new(&server).await;
         let first = email(&server, ANN, "Your tickets").await;
 
@@ -131,15 +132,18 @@ async fn move_brings_the_tickets_cancels_the_old_entry_and_promises_no_refund() 
 }
 
 #[tokio::test]
-async fn move_before_version_3_announces_its_return_and_its_sale() {
-    let server = Server::resumed(Cluster::at_version(ClusterVersion::V2), "");
-    let order = Order::new(&server).await;
+async fn move_that_version_2_stored_announces_its_return_and_its_sale() {
+    let cluster = Cluster::at_version(ClusterVersion::V2);
+    let first = old_records::publish_event(&cluster, json!({})).await;
+    let second = old_records::publish_event(&cluster, json!({"date": NEW_DATE})).await;
+    let old = old_records::sell_online(&cluster, first, &[0, 1, 2]).await;
+    old_records::move_by_texts(&cluster, old, second, &[0, 1, 2]).await;
+    cluster.finalize().await;
 
-    move_order(&order, 3, &json!({})).await;
-
+    let server = Server::resumed(cluster, "");
     let moved = email(&server, ANN, "Your change of date").await;
     check!(moved.text(TEXT) => has [MOVED_DATES, "$240.00 was set against", "View your new order", "\nOld order "],
-        lacks ["refund", "You get", order.token.as_str()]);
+        lacks ["refund", "You get"]);
     check!(moved.text(CALENDAR) => has ["STATUS:CANCELLED", "Moved to Tue 22 Dec 2099"]);
     let tickets = emails(&server, ANN, "Your tickets").await;
     assert!(tickets.iter().any(|it| it.text(TEXT).contains(MOVED_DATES)));

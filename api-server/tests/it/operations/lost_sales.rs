@@ -11,11 +11,10 @@ use rowlock_client::moves::Handover;
 use rowlock_client::restores::LostSale;
 use rowlock_client::restores::LostSaleState::{self, Booked, Open, Refunded, Refunding, Resolved};
 use rowlock_client::types::{BookingId, ShardId};
-use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
-use super::restores::{on_stripe, reconcile, restore, sell};
+use super::restores::{reconcile, restore, sell};
 use crate::harness::Server;
 use crate::payments::provider_webhooks::tell;
 use crate::psp::{Fault, Psp};
@@ -24,7 +23,7 @@ const PRICE: u64 = 16_000;
 
 /// Returns a restored server, and the one sale that it has lost.
 async fn lose_one() -> (Psp, Server, LostSale) {
-    let (psp, old) = on_stripe(ClusterVersion::V2).await;
+    let (psp, old) = Server::with_stripe(true).await;
     let new = restore(&old).await;
     let paid = sell(&old).await;
     reconcile(&new).await;
@@ -59,8 +58,13 @@ async fn decide(server: &Server, to: LostSaleState) {
     }
 }
 
-/// Lets a server work, and returns the state of the first sale.
+/// Lets a server check the moves, which it does before any refund, and then work. Returns the state of the first sale.
 async fn poll(server: &Server) -> LostSaleState {
+    repair::run(server.app.clone(), CancellationToken::new()).await;
+    poll_without_check(server).await
+}
+
+async fn poll_without_check(server: &Server) -> LostSaleState {
     Worker::default().poll(&server.app).await.unwrap();
     list(server).await[0].state
 }
@@ -142,7 +146,6 @@ async fn p6_restored_hold_gets_either_its_lost_charge_or_a_refund() {
         let new = restore(&old).await;
         old.pay(&held, "alice").await;
         reconcile(&new).await;
-        repair::run(new.app.clone(), CancellationToken::new()).await;
         decide(&new, Refunding).await;
         if is_paid_again {
             check!(new.pay(&held, "alice").await => 200);
@@ -171,7 +174,7 @@ async fn charges_are_listed_once_across_pages_and_keep_their_decisions() {
 
 #[tokio::test]
 async fn charge_that_succeeds_after_the_comparison_is_listed_by_its_webhook() {
-    let (psp, old) = on_stripe(ClusterVersion::V2).await;
+    let (psp, old) = Server::with_stripe(true).await;
     let (new, unrelated) =
         (restore(&old).await, Server::with_provider(Arc::clone(&old.app.provider)));
     reconcile(&new).await;
@@ -190,7 +193,7 @@ async fn charge_that_succeeds_after_the_comparison_is_listed_by_its_webhook() {
 #[tokio::test]
 async fn p6_charge_that_pays_for_a_moved_order_on_a_later_shard_is_not_refunded() {
     for is_restored in [true, false] {
-        let (psp, old) = on_stripe(ClusterVersion::V3).await;
+        let (psp, old) = Server::with_stripe(true).await;
         let held = crate::orders::moves::hold(&old, &[0, 1]).await;
         let new = if is_restored { restore(&old).await } else { fork(&old) };
         if !is_restored {
@@ -214,29 +217,20 @@ async fn p6_charge_that_pays_for_a_moved_order_on_a_later_shard_is_not_refunded(
         if is_restored {
             reconcile(&new).await;
             decide(&new, Refunding).await;
-            assert_eq!(poll(&new).await, Refunding);
+            assert_eq!(poll_without_check(&new).await, Refunding);
             repair::run(new.app.clone(), CancellationToken::new()).await;
         } else {
             search(&new).await;
             decide(&new, Refunding).await;
         }
-        assert_eq!((poll(&new).await, psp.account(&lost.id()).refunded), (Open, 0));
+        assert_eq!((poll_without_check(&new).await, psp.account(&lost.id()).refunded), (Open, 0));
         assert!(list(&new).await[0].note.contains(&to.reference().to_string()));
     }
 }
 
 #[tokio::test]
-async fn reconciliation_ends_without_a_list_under_version_1() {
-    let old = Server::at_version_1();
-    let new = restore(&old).await;
-    sell(&old).await;
-    reconcile(&new).await;
-    assert_eq!(list(&new).await, []);
-}
-
-#[tokio::test]
 async fn p6_lost_sale_neither_changes_nor_opens_the_booking_that_got_its_number() {
-    let (psp, old) = on_stripe(ClusterVersion::V2).await;
+    let (psp, old) = Server::with_stripe(true).await;
     let event = old.event().await;
     let new = fork(&old);
     let lost = old.buy(&event, "alice").await;
@@ -269,7 +263,7 @@ async fn p6_lost_sale_neither_changes_nor_opens_the_booking_that_got_its_number(
 
 #[tokio::test]
 async fn search_records_a_lost_refund_and_lists_no_payment_that_is_under_way() {
-    let (psp, old) = on_stripe(ClusterVersion::V2).await;
+    let (psp, old) = Server::with_stripe(true).await;
     let returned = sell(&old).await;
     let new = fork(&old);
     http!(old, "organiser" POST "/bookings/{returned}/refund" {"places": [0, 1], "reason": "ill"} => 200);

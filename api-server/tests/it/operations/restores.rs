@@ -19,12 +19,12 @@ use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, TIMEOUT, event_body, venue_body};
+use crate::money::old_records;
 use crate::payments::paypal::{self, Fake};
-use crate::psp::{Fault, Psp};
+use crate::psp::Fault;
 use crate::support::saga::Bank;
 
 const SEAT: u64 = 8_000;
-const VERSIONS: [ClusterVersion; 2] = [ClusterVersion::V1, ClusterVersion::V2];
 
 /// A server of a cluster that is restored from a backup of `old` as it is now. Both have the same provider.
 pub(super) async fn restore(old: &Server) -> Server {
@@ -43,12 +43,6 @@ async fn has_count(server: &Server, outcome: &str, count: u32) -> bool {
     server.metrics().await.contains(&line)
 }
 
-pub(super) async fn on_stripe(version: ClusterVersion) -> (Psp, Server) {
-    let psp = Psp::start().await.unwrap();
-    let server = Server::over(Cluster::at_version(version), Arc::new(psp.client(true)));
-    (psp, server)
-}
-
 /// Sells two seats of a new event to alice. Returns the paid booking.
 pub(super) async fn sell(server: &Server) -> Reply {
     server.buy(&server.event().await, "alice").await
@@ -65,29 +59,27 @@ async fn scan(server: &Server, paid: &Reply, place: usize) -> Reply {
 
 #[tokio::test]
 async fn p6_lost_refunds_are_recorded_once_and_void_their_tickets() {
-    for version in VERSIONS {
-        let (psp, old) = on_stripe(version).await;
-        let (whole, part, by_hand, kept) =
-            (sell(&old).await, sell(&old).await, sell(&old).await, sell(&old).await);
-        let new = restore(&old).await;
-        refund(&old, &whole, "organiser", json!([0])).await;
-        refund(&old, &whole, "organiser", json!([1])).await;
-        refund(&old, &part, "organiser", json!([1])).await;
-        psp.refund_manually(by_hand.text_at("/paymentId"), 2 * SEAT);
-        let before = psp.accounts();
-        http!(new, "organiser" GET "/bookings/{whole}" => .status == "CONFIRMED");
-        reconcile(&new).await;
-        assert_eq!(psp.accounts(), before, "nothing is paid again");
-        assert!(has_count(&new, "restore_refund_recorded", 3).await);
-        http!(new, "organiser" GET "/bookings/{whole}" => .refunds[1].refundId == "re_1");
-        http!(new, "organiser" GET "/bookings/{part}" => .refunds[0].status == "PAID");
-        for (paid, place) in [(&whole, 0), (&whole, 1), (&part, 1), (&by_hand, 0)] {
-            check!(scan(&new, paid, place).await => 409 "ticket-void");
-        }
-        check!(scan(&new, &kept, 0).await => 200);
-        refund(&new, &part, "organiser", json!([0])).await;
-        assert_eq!(psp.account(&part.id()).refunded, 2 * SEAT);
+    let (psp, old) = Server::with_stripe(true).await;
+    let (whole, part, by_hand, kept) =
+        (sell(&old).await, sell(&old).await, sell(&old).await, sell(&old).await);
+    let new = restore(&old).await;
+    refund(&old, &whole, "organiser", json!([0])).await;
+    refund(&old, &whole, "organiser", json!([1])).await;
+    refund(&old, &part, "organiser", json!([1])).await;
+    psp.refund_manually(by_hand.text_at("/paymentId"), 2 * SEAT);
+    let before = psp.accounts();
+    http!(new, "organiser" GET "/bookings/{whole}" => .status == "CONFIRMED");
+    reconcile(&new).await;
+    assert_eq!(psp.accounts(), before, "nothing is paid again");
+    assert!(has_count(&new, "restore_refund_recorded", 3).await);
+    http!(new, "organiser" GET "/bookings/{whole}" => .refunds[1].refundId == "re_1");
+    http!(new, "organiser" GET "/bookings/{part}" => .refunds[0].status == "PAID");
+    for (paid, place) in [(&whole, 0), (&whole, 1), (&part, 1), (&by_hand, 0)] {
+        check!(scan(&new, paid, place).await => 409 "ticket-void");
     }
+    check!(scan(&new, &kept, 0).await => 200);
+    refund(&new, &part, "organiser", json!([0])).await;
+    assert_eq!(psp.account(&part.id()).refunded, 2 * SEAT);
 }
 
 #[tokio::test]
@@ -127,7 +119,7 @@ async fn p6_new_refund_with_the_key_of_a_lost_one_is_neither_swallowed_nor_paid_
     for (is_paid_first, places) in
         [(true, vec![0]), (false, vec![0]), (true, vec![]), (false, vec![])]
     {
-        let (psp, old) = on_stripe(ClusterVersion::V2).await;
+        let (psp, old) = Server::with_stripe(true).await;
         let paid = sell(&old).await;
         let new = restore(&old).await;
         refund(&old, &paid, "organiser", json!([1])).await;
@@ -148,7 +140,7 @@ async fn p6_new_refund_with_the_key_of_a_lost_one_is_neither_swallowed_nor_paid_
 #[tokio::test]
 async fn p6_lost_refund_of_an_amount_voids_no_ticket_and_is_not_paid_again() {
     for amount in [1_000, 2 * SEAT] {
-        let (psp, old) = on_stripe(ClusterVersion::V2).await;
+        let (psp, old) = Server::with_stripe(true).await;
         let paid = sell(&old).await;
         let new = restore(&old).await;
         let path = format!("/bookings/{paid}/refund");
@@ -164,19 +156,17 @@ async fn p6_lost_refund_of_an_amount_voids_no_ticket_and_is_not_paid_again() {
 
 #[tokio::test]
 async fn p6_return_fee_of_a_lost_refund_is_not_paid_out() {
-    for (version, shown) in [(ClusterVersion::V1, 80.0), (ClusterVersion::V2, 70.0)] {
-        let (psp, old) = on_stripe(version).await;
-        let event = old.event().await;
-        http!(old, "organiser" PUT "/events/{event}/refund-policy" {"hoursBefore": 1, "percent": 12.5} => 200);
-        let paid = old.buy(&event, "alice").await;
-        let new = restore(&old).await;
-        refund(&old, &paid, "alice", json!([0])).await;
-        reconcile(&new).await;
-        http!(new, "organiser" GET "/bookings/{paid}" => .refunds[0].amount == shown, .refunds[0].status == "PAID");
-        assert_eq!(psp.account(&paid.id()).refunded, 7_000);
-        refund(&new, &paid, "organiser", json!([1])).await;
-        assert_eq!(psp.account(&paid.id()).refunded, 7_000 + SEAT);
-    }
+    let (psp, old) = Server::with_stripe(true).await;
+    let event = old.event().await;
+    http!(old, "organiser" PUT "/events/{event}/refund-policy" {"hoursBefore": 1, "percent": 12.5} => 200);
+    let paid = old.buy(&event, "alice").await;
+    let new = restore(&old).await;
+    refund(&old, &paid, "alice", json!([0])).await;
+    reconcile(&new).await;
+    http!(new, "organiser" GET "/bookings/{paid}" => .refunds[0].amount == 70.0, .refunds[0].status == "PAID");
+    assert_eq!(psp.account(&paid.id()).refunded, 7_000);
+    refund(&new, &paid, "organiser", json!([1])).await;
+    assert_eq!(psp.account(&paid.id()).refunded, 7_000 + SEAT);
 }
 
 #[tokio::test]
@@ -194,10 +184,10 @@ async fn lost_refund_of_a_ticket_that_is_used_in_the_backup_is_recorded() {
 
 #[tokio::test]
 async fn partial_refund_without_a_note_bars_all_tickets_until_a_review() {
-    let (psp, old) = on_stripe(ClusterVersion::V2).await;
+    let (psp, old) = Server::with_stripe(true).await;
     let (unknown, goodwill) = (sell(&old).await, sell(&old).await);
     let new = restore(&old).await;
-    // API servers of version 1 store no note.
+    // The provider may have stored refunds that are older than the notes.
     let key = format!("{}:refund:0", unknown.id());
     let intent = unknown.text_at("/paymentId").to_owned();
     let without_note = NewRefund { key, intent, amount: Some(SEAT), ..NewRefund::default() };
@@ -213,7 +203,7 @@ async fn partial_refund_without_a_note_bars_all_tickets_until_a_review() {
 
 #[tokio::test]
 async fn charges_of_lost_sales_are_reported_and_not_refunded() {
-    let (psp, old) = on_stripe(ClusterVersion::V2).await;
+    let (psp, old) = Server::with_stripe(true).await;
     let held = old.book(&old.event().await, "alice").await;
     let new = restore(&old).await;
     let lost = sell(&old).await;
@@ -230,7 +220,7 @@ async fn charges_of_lost_sales_are_reported_and_not_refunded() {
 
 #[tokio::test]
 async fn reconciliation_continues_where_the_last_holder_of_its_lease_stopped() {
-    let (_psp, old) = on_stripe(ClusterVersion::V2).await;
+    let (_psp, old) = Server::with_stripe(true).await;
     let (early, late) = (sell(&old).await, sell(&old).await);
     let new = restore(&old).await;
     for paid in [&early, &late] {
@@ -276,36 +266,32 @@ async fn number(server: &Server, paid: &Reply) -> String {
 
 #[tokio::test]
 async fn receipt_numbers_are_never_issued_twice_whichever_backup_is_restored() {
-    for version in VERSIONS {
-        let old = Server::resumed(Cluster::at_version(version), "");
-        let (numbered, unnumbered) = (sell(&old).await, sell(&old).await);
-        let mut issued = vec![number(&old, &numbered).await];
-        let (first, second) = (restore(&old).await, restore(&old).await);
-        issued.push(number(&old, &unnumbered).await);
-        first.cluster.finalize().await;
-        second.cluster.finalize().await;
-        second.cluster.advance(1_000);
-        for new in [&first, &second] {
-            assert_eq!(number(new, &numbered).await, issued[0]);
-            let begun = number(new, &unnumbered).await;
-            let next = number(new, &sell(new).await).await;
-            assert!(begun.contains("-R") && begun.ends_with("-00001"), "{begun}");
-            assert_eq!(next, begun.replace("-00001", "-00002"));
-            issued.extend([begun, next]);
-        }
-        refund(&first, &numbered, "organiser", json!([0])).await;
-        assert_eq!(number(&first, &numbered).await, issued[2].replace("-00001", "-00003"));
-        let third = restore(&first).await;
-        third.cluster.advance(2_000);
-        assert_eq!(number(&third, &unnumbered).await, issued[2]);
-        issued.push(number(&third, &sell(&third).await).await);
-        let distinct: std::collections::BTreeSet<_> = issued.iter().collect();
-        assert_eq!(distinct.len(), issued.len(), "{issued:?}");
-        // A caller that knows no series gets no number of one.
-        let booking: BookingId = unnumbered.id().parse().unwrap();
-        let numbers = first.cluster.paper_numbers(OrganisationId(0), booking).await.unwrap();
-        assert_eq!(numbers.value, []);
+    let old = Server::new();
+    let (numbered, unnumbered) = (sell(&old).await, sell(&old).await);
+    let mut issued = vec![number(&old, &numbered).await];
+    let (first, second) = (restore(&old).await, restore(&old).await);
+    issued.push(number(&old, &unnumbered).await);
+    second.cluster.advance(1_000);
+    for new in [&first, &second] {
+        assert_eq!(number(new, &numbered).await, issued[0]);
+        let begun = number(new, &unnumbered).await;
+        let next = number(new, &sell(new).await).await;
+        assert!(begun.contains("-R") && begun.ends_with("-00001"), "{begun}");
+        assert_eq!(next, begun.replace("-00001", "-00002"));
+        issued.extend([begun, next]);
     }
+    refund(&first, &numbered, "organiser", json!([0])).await;
+    assert_eq!(number(&first, &numbered).await, issued[2].replace("-00001", "-00003"));
+    let third = restore(&first).await;
+    third.cluster.advance(2_000);
+    assert_eq!(number(&third, &unnumbered).await, issued[2]);
+    issued.push(number(&third, &sell(&third).await).await);
+    let distinct: std::collections::BTreeSet<_> = issued.iter().collect();
+    assert_eq!(distinct.len(), issued.len(), "{issued:?}");
+    // A caller that knows no series gets no number of one.
+    let booking: BookingId = unnumbered.id().parse().unwrap();
+    let numbers = first.cluster.paper_numbers(OrganisationId(0), booking).await.unwrap();
+    assert_eq!(numbers.value, []);
 }
 
 #[tokio::test]
@@ -326,24 +312,41 @@ async fn references_and_ids_are_not_used_again_whichever_backup_is_restored() {
         }
         names
     };
-    for version in [ClusterVersion::V2, ClusterVersion::V3] {
-        let old = Server::resumed(Cluster::at_version(version), "");
-        let (venue, event) =
-            (http!(old, "organiser" POST "/venues" with venue_body()), old.event().await);
-        let kept = old.buy(&event, "alice").await;
-        let (first, second) = (restore(&old).await, restore(&old).await);
-        let mut names = sell_two(&old, &venue, &event).await;
-        second.cluster.advance(60_000);
-        for new in [&first, &second] {
-            new.cluster.finalize().await;
-            names.extend(sell_two(new, &venue, &event).await);
-            http!(new, "organiser" GET ("/bookings/{}", names[0]) => 404 "booking-not-found");
-            http!(new, "organiser" GET ("/bookings/{}", names[names.len() - 8]) => 200);
-            http!(new, "organiser" GET "/events/{event}/bookings" => .bookings len 2);
-            check!(scan(new, &kept, 0).await => 200);
-        }
-        let distinct: std::collections::BTreeSet<_> = names.iter().collect();
-        assert_eq!(distinct.len(), names.len(), "{names:?}");
+    let old = Server::new();
+    let (venue, event) =
+        (http!(old, "organiser" POST "/venues" with venue_body()), old.event().await);
+    let kept = old.buy(&event, "alice").await;
+    let (first, second) = (restore(&old).await, restore(&old).await);
+    let mut names = sell_two(&old, &venue, &event).await;
+    second.cluster.advance(60_000);
+    for new in [&first, &second] {
+        names.extend(sell_two(new, &venue, &event).await);
+        http!(new, "organiser" GET ("/bookings/{}", names[0]) => 404 "booking-not-found");
+        http!(new, "organiser" GET ("/bookings/{}", names[names.len() - 8]) => 200);
+        http!(new, "organiser" GET "/events/{event}/bookings" => .bookings len 2);
+        check!(scan(new, &kept, 0).await => 200);
+    }
+    let distinct: std::collections::BTreeSet<_> = names.iter().collect();
+    assert_eq!(distinct.len(), names.len(), "{names:?}");
+}
+
+#[tokio::test]
+async fn backup_of_an_old_version_repeats_no_receipt_number_or_reference_once_it_is_raised() {
+    for version in [ClusterVersion::V1, ClusterVersion::V2, ClusterVersion::V3] {
+        let old = Cluster::at_version(version);
+        let event = old_records::publish_event(&old, json!({})).await;
+        let kept = old_records::sell_online(&old, event, &[2]).await;
+        let restored = old.restored().await;
+        let lost = old_records::sell_online(&old, event, &[0, 1]).await;
+        restored.finalize().await;
+
+        let new = Server::resumed(restored, "");
+        let receipts = http!(new, "organiser" GET "/bookings/{kept}/receipts" => 200);
+        let number = receipts.text_at("/receipts/0/number");
+        assert!(number.contains("-R") && number.ends_with("-00001"), "{version}: {number}");
+
+        let paid = new.buy(&event.to_string(), "bob").await;
+        assert_ne!(paid.text_at("/bookingReference"), lost.reference().to_string(), "{version}");
     }
 }
 
@@ -364,38 +367,33 @@ async fn number_whose_receipt_was_lost_is_not_given_to_another() {
 
 #[tokio::test]
 async fn p4_repeats_are_recognised_after_a_restore() {
-    for version in VERSIONS {
-        let old = Server::resumed(Cluster::at_version(version), "");
-        let venue = http!(old, "organiser" POST "/venues" key "k" with venue_body());
-        let new_event = event_body(&venue.id());
-        let event = http!(old, "organiser" POST "/events" key "k" with new_event);
-        http!(old, "organiser" PATCH "/venues/{venue}" {"name": "Edited"} => 200);
-        http!(old, "organiser" PATCH "/events/{event}" {"name": "Edited"} => 200);
-        let (paid, held) = (sell(&old).await, old.book(&old.event().await, "alice").await);
-        old.add_user("bob").await;
-        check!(scan(&old, &paid, 1).await => 200);
-        let ticket = |place: usize| paid.text_at(&format!("/tickets/{place}/ticketId")).to_owned();
-        let transfer = format!("/tickets/{}/transfer", ticket(0));
-        let send_others = async |server: &Server| {
-            http!(server, "alice" POST transfer key "k" {"userId": "bob"} => 200);
-            http!(server, "door" POST ("/tickets/{}/unredeem", ticket(1)) key "k" => 200);
-            http!(server, "alice" POST "/bookings/{held}/extend" key "k" => 200);
-        };
-        send_others(&old).await;
+    let old = Server::new();
+    let venue = http!(old, "organiser" POST "/venues" key "k" with venue_body());
+    let new_event = event_body(&venue.id());
+    let event = http!(old, "organiser" POST "/events" key "k" with new_event);
+    http!(old, "organiser" PATCH "/venues/{venue}" {"name": "Edited"} => 200);
+    http!(old, "organiser" PATCH "/events/{event}" {"name": "Edited"} => 200);
+    let (paid, held) = (sell(&old).await, old.book(&old.event().await, "alice").await);
+    old.add_user("bob").await;
+    check!(scan(&old, &paid, 1).await => 200);
+    let ticket = |place: usize| paid.text_at(&format!("/tickets/{place}/ticketId")).to_owned();
+    let transfer = format!("/tickets/{}/transfer", ticket(0));
+    let send_others = async |server: &Server| {
+        http!(server, "alice" POST transfer key "k" {"userId": "bob"} => 200);
+        http!(server, "door" POST ("/tickets/{}/unredeem", ticket(1)) key "k" => 200);
+        http!(server, "alice" POST "/bookings/{held}/extend" key "k" => 200);
+    };
+    send_others(&old).await;
 
-        let new = restore(&old).await;
-        // An edit in the new cluster's feed says nothing about the creation.
-        http!(new, "organiser" PATCH "/venues/{venue}" {"city": "Ulm"} => 200);
-        http!(new, "organiser" POST "/venues" key "k" with venue_body() => status venue.status, .id == venue.id());
-        http!(new, "organiser" POST "/events" key "k" with new_event => status event.status, .id == event.id());
-        send_others(&new).await;
-        http!(new, "mallory" POST transfer key "k" {"userId": "bob"} => 404 "ticket-not-found");
-        // Without the first key, only a field that no edit can change shows another body.
-        let (field, value) =
-            if version == ClusterVersion::V1 { ("currency", "EUR") } else { ("name", "Other") };
-        let unaware = new.sibling();
-        http!(unaware, "organiser" POST "/events" key "k" {..new_event, field: value} => 422 "idempotency-key-reused");
-    }
+    let new = restore(&old).await;
+    // An edit in the new cluster's feed says nothing about the creation.
+    http!(new, "organiser" PATCH "/venues/{venue}" {"city": "Ulm"} => 200);
+    http!(new, "organiser" POST "/venues" key "k" with venue_body() => status venue.status, .id == venue.id());
+    http!(new, "organiser" POST "/events" key "k" with new_event => status event.status, .id == event.id());
+    send_others(&new).await;
+    http!(new, "mallory" POST transfer key "k" {"userId": "bob"} => 404 "ticket-not-found");
+    let unaware = new.sibling();
+    http!(unaware, "organiser" POST "/events" key "k" {..new_event, "name": "Other"} => 422 "idempotency-key-reused");
 }
 
 /// Lets the consumers of emails and webhooks meet the beginning of a restored feed. Returns the server's metrics.

@@ -8,9 +8,7 @@ use api_payments::routed::Routed;
 use rowlock_client::CLUSTER;
 use rowlock_client::key::request_key;
 use rowlock_client::types::{BookingId, BookingState};
-use rowlock_proto::version::ClusterVersion;
 
-use crate::cluster::Cluster;
 use crate::harness::{Server, visa};
 use crate::payments::paypal::Fake;
 use crate::payments::reconcile::card_intent;
@@ -60,21 +58,16 @@ async fn p6_foreign_attempt_keeps_its_seats_beside_paypal_and_is_counted() {
 }
 
 #[tokio::test]
-async fn unmarked_attempt_of_an_earlier_release_is_failed_if_paypal_forgot_it() {
+async fn stored_attempt_that_is_older_than_the_marks_is_failed_if_paypal_forgot_it() {
     let fake = Fake::start().await;
-    for is_finalised in [false, true] {
-        for (intent, state) in
-            [(PAYPAL_ORDER, BookingState::Held), ("own-open", BookingState::Paying)]
-        {
-            let server =
-                Server::over(Cluster::at_version(ClusterVersion::V2), fake.client(true).await);
-            let id = held(&server).await;
-            begin(&server, id, intent).await;
-            if is_finalised {
-                server.cluster.finalize().await;
-            }
-            assert_eq!(reconciled(&server, id).await, state, "{intent}");
-        }
+    for (intent, state) in [(PAYPAL_ORDER, BookingState::Held), ("own-open", BookingState::Paying)]
+    {
+        let server = Server::with_provider(fake.client(true).await);
+        let id = held(&server).await;
+        begin(&server, id, intent).await;
+
+        // The marks begin only with the reconciler's first round.
+        assert_eq!(reconciled(&server, id).await, state, "{intent}");
     }
 }
 

@@ -539,19 +539,6 @@ async fn outdated_counts_in_a_backup_are_corrected_for_all_servers() {
     }
 }
 
-#[tokio::test(start_paused = true)]
-async fn holder_at_version_1_reports_its_counts_and_does_not_try_to_store_them() {
-    let server = Server::at_version_1();
-    let _holding = Running::as_holder(&server).await;
-    let id: BookingId = server.booking().await.parse().unwrap();
-    begin(&server, id, "ext:open").await;
-
-    server.cluster.faults.record_calls();
-    eventually("the count", async || gauges(&server).await == [0, 1]).await;
-    sleep(2 * SETTLING).await;
-    assert_eq!(calls_of_kind(&server, &["SetAttributes"]), 0);
-}
-
 #[tokio::test]
 async fn holder_learns_that_a_refund_of_another_server_is_pending() {
     let (psp, holder) = Server::with_stripe(false).await;

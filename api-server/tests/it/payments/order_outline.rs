@@ -93,7 +93,7 @@ async fn paypal_gets_the_reference_however_long_the_name_is() {
 }
 
 #[tokio::test]
-async fn p4_intent_of_an_earlier_release_is_found_under_its_key_despite_the_description() {
+async fn p4_intent_that_was_created_without_a_description_is_found_under_its_key() {
     let (psp, server) = Server::with_stripe(false).await;
     let earlier = NewIntent { key: "bkg:1".to_owned(), ..card_intent() };
     let (reference, description) = ("BKG-1".to_owned(), "BKG-1: Tosca".to_owned());
