@@ -51,7 +51,7 @@ fn secret_of(
     version: u32,
     stored: Option<(EventId, u32, BarcodeHash)>,
 ) -> Option<[u8; 32]> {
-    // The cards of the sale are older than versions.
+    // The secret of the sale's cards has no version. Their hashes are stored, so its derivation must never change.
     let lead = lead.to_bytes();
     let secrets = match version {
         0 => app.tokens.derive_secrets("season card", &[&lead]),

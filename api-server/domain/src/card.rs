@@ -1,7 +1,7 @@
 //! Season cards: which ticket a card stands for on a date, or why it does not admit there.
 //!
-//! From cluster version 4 on, a booking records its cards just before anything changes their tickets. Without such a
-//! record, a card of the sale stands for its place's first code, and ends with it.
+//! A booking records its cards just before anything changes their tickets. Without such a record, a card of the sale
+//! stands for its place's first code, and ends with it. Stored data has tickets that were changed without one.
 //!
 //! Doors, door lists, pages and emails all ask [`SeasonCard::verdict`], so they agree.
 
@@ -22,7 +22,7 @@ use crate::ticket::{Action, Context, Refusal, Ticket};
 pub enum CardRefusal {
     /// A newer card has taken its place.
     Replaced,
-    /// It has ended without a successor, as every card did before cluster version 4 when its ticket got a new code.
+    /// It has ended without a successor, as a card without a record does when its ticket gets a new code.
     Ended,
     /// The buyer has sent the ticket to somebody else.
     WithFriend,

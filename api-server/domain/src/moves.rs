@@ -1,6 +1,7 @@
 //! The links between the orders of a move to another date, and the kind, places and counterpart of a refund.
 //!
-//! Cluster version 3 records them. For earlier refunds and moves, they are decoded from texts as far as possible.
+//! The cluster records them. Stored data also has refunds and moves without those records, which are decoded from their
+//! texts as far as possible.
 
 use rowlock_client::ledger::Ledger;
 pub use rowlock_client::moves::{Funds, RefundKind};
@@ -77,8 +78,8 @@ pub fn move_onto(old: &StoredOrder, new: BookingId) -> Option<Link> {
     moved_to(old, &old.ledger).into_iter().find(|link| link.order == new.reference())
 }
 
-/// True if `new` agrees with the old order's `link` to it. Before cluster version 3, only texts name the other order, and
-/// people write texts too.
+/// True if `new` agrees with the old order's `link` to it. In a move that was stored without a plan, only texts name
+/// the other order, and people write texts too.
 pub fn confirms_move_from(
     new: &StoredOrder,
     (old, ledger): (&Booking, &Ledger),

@@ -27,7 +27,7 @@ dimension! {
         LateSeason,
         OpenRenewal,
         PaidRenewal,
-        /// An open renewal as release 0.2.0 offered it, which holds only its first date.
+        /// An open renewal that holds only its first date, as stored data has them.
         OldRenewal,
     }
 }
@@ -139,14 +139,6 @@ dimension! {
 }
 
 dimension! {
-    /// The cluster version.
-    enum Version {
-        V3,
-        Newest,
-    }
-}
-
-dimension! {
     /// What finishes an interrupted change.
     enum Recovery {
         /// The caller repeats the request with its `Idempotency-Key`.
@@ -161,7 +153,6 @@ pub(crate) const MOVED_NIGHT: Night = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Cell {
-    pub(crate) version: Version,
     pub(crate) product: Product,
     pub(crate) channel: Channel,
     pub(crate) operation: Operation,
@@ -227,8 +218,8 @@ impl Cell {
 
 impl fmt::Display for Cell {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { product, channel, operation, state, entry, version, recovery } = self;
-        write!(formatter, "{product:?}/{channel:?}/{operation:?}/{state:?}/{entry:?}/{version:?}")?;
+        let Self { product, channel, operation, state, entry, recovery } = self;
+        write!(formatter, "{product:?}/{channel:?}/{operation:?}/{state:?}/{entry:?}")?;
         recovery.map_or(Ok(()), |recovery| write!(formatter, "/{recovery:?}"))
     }
 }

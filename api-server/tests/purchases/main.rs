@@ -3,10 +3,10 @@
 //! ```text
 //!   cell, outcome ──> plan ──> runner ──> scenario ──> server
 //!                                │           └──> oracle
-//!                                └──> report <── known_failures
+//!                                └──> report
 //! ```
 //!
-//! The tests share one run of the cells, since coverage and the table of known failures concern all of them.
+//! The tests share one run of the cells, since coverage concerns all of them.
 //! `docs/test/purchases.md` says how to select cells.
 #![cfg(test)]
 #![recursion_limit = "256"]
@@ -14,7 +14,6 @@
 mod cell;
 mod coverage;
 mod interruption;
-mod known_failures;
 mod offline_door;
 mod outcome;
 mod plan;
@@ -25,7 +24,6 @@ mod server;
 
 use std::sync::LazyLock;
 
-use crate::known_failures::KNOWN_FAILURES;
 use crate::report::Report;
 
 // These tests spend much of their time allocating.
@@ -53,15 +51,6 @@ fn every_changing_route_is_called_or_has_a_reason() {
 }
 
 #[test]
-fn every_known_failure_still_occurs() {
-    if plan::is_partial() {
-        assert!(MATRIX.len() + INTERRUPTED.len() > 0, "CELLS selects no cell");
-        return;
-    }
-
-    let unused = KNOWN_FAILURES
-        .iter()
-        .filter(|known| !MATRIX.iter().chain(&*INTERRUPTED).any(|report| report.shows(known)));
-    let unused: Vec<_> = unused.collect();
-    assert!(unused.is_empty(), "delete these from known_failures.rs: {unused:#?}");
+fn selection_has_a_cell() {
+    assert!(MATRIX.len() + INTERRUPTED.len() > 0, "CELLS selects no cell");
 }

@@ -1,7 +1,7 @@
 //! Gives each cell an outcome, or a reason why it is excluded. A new variant does not compile until it has one.
 
 use crate::cell::Operation::*;
-use crate::cell::{Cell, Channel, Entry, Product, Recovery, State, Version};
+use crate::cell::{Cell, Channel, Entry, Product, Recovery, State};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
@@ -48,10 +48,7 @@ fn check_state(cell: Cell) -> Result<(), Exclusion> {
         }
         State::Concession => {
             exclude_if(!cell.is_season(), "the order model checks ticket types of single tickets")?;
-            exclude_if(
-                cell.version == Version::V3 || cell.product == Product::OldRenewal,
-                "a season has concessions from version 4 on",
-            )
+            exclude_if(cell.product == Product::OldRenewal, "such offers have no concessions")
         }
         State::Completed => {
             exclude_if(cell.product != Product::OldRenewal, "all dates are held from the start")?;
@@ -98,13 +95,7 @@ fn check_entry(cell: Cell) -> Result<(), Exclusion> {
 fn check_operation(cell: Cell) -> Result<(), Exclusion> {
     let is_open = cell.is_open_renewal();
     match cell.operation {
-        RenewOneSeat | NewCodes if is_open => {
-            exclude_if(cell.version == Version::V3, "a renewal changes from version 4 on")?;
-            require_link(cell)
-        }
-        Substitute | CorrectPrice | Reprice | Extend | ExtendAll if is_open => {
-            exclude_if(cell.version == Version::V3, "a renewal changes from version 4 on")
-        }
+        RenewOneSeat | NewCodes if is_open => require_link(cell),
         Renew | RenewOneSeat | Substitute | CorrectPrice | Reprice | Extend | ExtendAll
         | OfferAgain | OfferLate | Decline => exclude_if(!is_open, "there is no open renewal"),
         CorrectAddress | Erase => Ok(()),
@@ -149,7 +140,6 @@ fn check_recovery(cell: Cell) -> Result<(), Exclusion> {
         Some(Recovery::NoRepeat) => {
             let is_decided = matches!(cell.operation, CorrectAddress | NewCodes | Erase);
             exclude_if(!is_decided, "each date's money is decided on its own")?;
-            exclude_if(cell.version == Version::V3, "the root decides from version 4 on")?;
         }
     }
 

@@ -6,52 +6,48 @@ use std::sync::LazyLock;
 
 use rowlock_testing::slices::{self, Slice};
 
-use crate::cell::{Cell, Channel, Entry, Operation, Product, Recovery, State, Version};
+use crate::cell::{Cell, Channel, Entry, Operation, Product, Recovery, State};
 use crate::outcome::{self, Outcome};
 
 /// Cells that have shown a fault which takes more than two dimensions. Every run has them.
 const PINNED: &[&str] = &[
-    "Season/Guest/NewCodes/Used/ViaFirst/Newest",
-    "Season/Guest/NewCodes/Used/ViaLater/V3",
-    "Season/Guest/NewCodes/TakenBack/ViaFirst/V3",
-    "Season/Guest/NewCodes/AllSent/ViaFirst/Newest",
-    "Season/Guest/NewCodes/AllSent/ViaFirst/V3",
-    "Season/Guest/NewCodes/Moved/ViaFirst/Newest",
-    "Season/Account/NewCodes/Recoded/ViaLater/Newest",
-    "ThreeDates/Guest/NewCodes/Fresh/ViaFirst/Newest",
-    "ThreeDates/Guest/CorrectAddress/Fresh/ViaFirst/Newest",
-    "ThreeDates/Guest/Erase/Fresh/ViaFirst/Newest",
-    "Season/Guest/CancelDate/Disputed/ViaLater/Newest",
-    "Season/Guest/CancelDate/HalfDisputed/ViaLater/Newest",
-    "Season/Guest/CancelDate/HalfDisputed/ViaLater/V3",
-    "Season/Desk/RefundDate/HalfDisputed/ViaLater/Newest",
-    "ThreeDates/OwnShop/RefundDate/HalfDisputed/ViaLater/Newest",
-    "Single/Guest/Move/Compensated/ViaFirst/Newest",
-    "Single/Guest/Move/Compensated/ViaFirst/V3",
-    "Season/Desk/RefundDate/Disputed/ViaLater/V3",
-    "ThreeDates/OwnShop/RefundDate/Disputed/ViaLater/Newest",
-    "Season/Guest/RetainMidway/Fresh/ViaFirst/Newest",
-    "PaidRenewal/DeskNoEmail/Exchange/Fresh/ViaLater/Newest",
-    "PaidRenewal/DeskNoEmail/NewCodes/Fresh/ViaFirst/Newest",
-    "Single/Guest/CorrectWhileVoid/Fresh/ViaFirst/Newest",
-    "Single/Guest/NewCodes/SteppedOut/ViaFirst/Newest",
-    "Single/Guest/NewCodes/SteppedOut/ViaFirst/V3",
-    "ThreeDates/Guest/NewCodes/SteppedOut/ViaFirst/V3",
-    "Single/Desk/CorrectWhileVoid/TakenBack/ViaFirst/V3",
-    "Season/Desk/Exchange/Fresh/ViaLater/V3",
-    "Season/Guest/RefundSeatRemaining/Concession/ViaFirst/Newest",
-    "OldRenewal/Guest/RemoveSeat/Fresh/ViaFirst/Newest",
-    "OldRenewal/Desk/RemoveSeat/Completed/ViaFirst/V3",
-    "OldRenewal/DeskNoEmail/RemoveSeat/Completed/ViaFirst/Newest",
-    "OldRenewal/Guest/Renew/Fresh/ViaFirst/V3",
-    "OldRenewal/Desk/Renew/Fresh/ViaFirst/Newest",
+    "Season/Guest/NewCodes/Used/ViaFirst",
+    "Season/Guest/NewCodes/Used/ViaLater",
+    "Season/Guest/NewCodes/TakenBack/ViaFirst",
+    "Season/Guest/NewCodes/AllSent/ViaFirst",
+    "Season/Guest/NewCodes/Moved/ViaFirst",
+    "Season/Account/NewCodes/Recoded/ViaLater",
+    "ThreeDates/Guest/NewCodes/Fresh/ViaFirst",
+    "ThreeDates/Guest/CorrectAddress/Fresh/ViaFirst",
+    "ThreeDates/Guest/Erase/Fresh/ViaFirst",
+    "Season/Guest/CancelDate/Disputed/ViaLater",
+    "Season/Guest/CancelDate/HalfDisputed/ViaLater",
+    "Season/Desk/RefundDate/HalfDisputed/ViaLater",
+    "ThreeDates/OwnShop/RefundDate/HalfDisputed/ViaLater",
+    "Single/Guest/Move/Compensated/ViaFirst",
+    "Season/Desk/RefundDate/Disputed/ViaLater",
+    "ThreeDates/OwnShop/RefundDate/Disputed/ViaLater",
+    "Season/Guest/RetainMidway/Fresh/ViaFirst",
+    "PaidRenewal/DeskNoEmail/Exchange/Fresh/ViaLater",
+    "PaidRenewal/DeskNoEmail/NewCodes/Fresh/ViaFirst",
+    "Single/Guest/CorrectWhileVoid/Fresh/ViaFirst",
+    "Single/Guest/NewCodes/SteppedOut/ViaFirst",
+    "ThreeDates/Guest/NewCodes/SteppedOut/ViaFirst",
+    "Single/Desk/CorrectWhileVoid/TakenBack/ViaFirst",
+    "Season/Desk/Exchange/Fresh/ViaLater",
+    "Season/Guest/RefundSeatRemaining/Concession/ViaFirst",
+    "OldRenewal/Guest/RemoveSeat/Fresh/ViaFirst",
+    "OldRenewal/Desk/RemoveSeat/Completed/ViaFirst",
+    "OldRenewal/DeskNoEmail/RemoveSeat/Completed/ViaFirst",
+    "OldRenewal/Guest/Renew/Fresh/ViaFirst",
+    "OldRenewal/Desk/Renew/Fresh/ViaFirst",
 ];
 
 /// Each interrupted cell runs once for each of its commands, so there are few of them.
 const INTERRUPTED: &[&str] = &[
-    "Season/Guest/Fresh/ViaLater/Newest/Repeat",
-    "Season/Guest/Sent/ViaLater/Newest/NoRepeat",
-    "ThreeDates/Guest/Fresh/ViaFirst/V3/NewCodes|Erase",
+    "Season/Guest/Fresh/ViaLater/Repeat",
+    "Season/Guest/Sent/ViaLater/NoRepeat",
+    "ThreeDates/Guest/Fresh/ViaFirst/NewCodes|Erase",
 ];
 const INTERRUPTED_LONG: &str = "ThreeDates|Season/Guest|DeskNoEmail/Fresh|Sent|Moved";
 
@@ -100,7 +96,7 @@ fn matching(cells: &[Cell], pattern: &str) -> Vec<Cell> {
 
 /// Applies `SLICE` and `CELLS`. A full name selects its cell even if a usual run lacks it.
 fn select(usual: &[Cell], all: &[Cell]) -> Vec<Cell> {
-    // Every slice has the usual cells too, so that it calls all routes and shows all known failures.
+    // Every slice has the usual cells too, so that it calls all routes.
     let planned = slices::with_usual(all.iter().copied(), usual);
     let Ok(patterns) = env::var("CELLS") else { return planned };
 
@@ -121,8 +117,8 @@ fn possible_cells(recovery: Option<Recovery>) -> Vec<Cell> {
     let mut cells = Vec::new();
     for (product, channel) in combinations(Product::ALL, Channel::ALL) {
         for (operation, state) in combinations(Operation::ALL, State::ALL) {
-            for (entry, version) in combinations(Entry::ALL, Version::ALL) {
-                cells.push(Cell { version, product, channel, operation, state, entry, recovery });
+            for &entry in Entry::ALL {
+                cells.push(Cell { product, channel, operation, state, entry, recovery });
             }
         }
     }
@@ -177,7 +173,6 @@ fn pairs(cell: Cell) -> impl Iterator<Item = Pair> {
         cell.operation as usize,
         cell.state as usize,
         cell.entry as usize,
-        cell.version as usize,
     ];
     (0..values.len()).flat_map(move |first| {
         (0..first).map(move |second| [first, values[first], second, values[second]])

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use api_oracle::Violation;
 
 use crate::cell::Cell;
-use crate::known_failures::{KNOWN_FAILURES, KnownFailure};
 use crate::offline_door::DoorCase;
 
 /// Further failures are printed without their requests.
@@ -44,35 +43,21 @@ impl Report {
         }
     }
 
-    pub(crate) fn shows(&self, known: &KnownFailure) -> bool {
-        self.violations.iter().any(|violation| known.excuses(self.cell, violation))
-    }
-
-    /// Returns the first violation of each rule that the table does not excuse.
-    fn failures(&self, table: &[KnownFailure]) -> Vec<&Violation> {
-        let is_new =
-            |violation: &&Violation| !table.iter().any(|known| known.excuses(self.cell, violation));
-        let mut failures: Vec<_> = self.violations.iter().filter(is_new).collect();
+    /// Returns the first violation of each rule.
+    fn failures(&self) -> Vec<&Violation> {
+        let mut failures = Vec::from_iter(&self.violations);
         failures.sort_by_key(|violation| violation.rule);
         failures.dedup_by_key(|violation| violation.rule);
         failures
     }
 }
 
-/// Prints all failing cells, and panics if there are any. With `STRICT`, known failures count too.
+/// Prints all failing cells, and panics if there are any.
 pub(crate) fn require_clean(reports: &[Report]) {
-    let table = if std::env::var_os("STRICT").is_some() { &[] } else { KNOWN_FAILURES };
-    for known in table {
-        let count = reports.iter().filter(|report| report.shows(known)).count();
-        if count > 0 {
-            eprintln!("known in {count} of {} runs: {}", reports.len(), known.cause);
-        }
-    }
-
     let failed: Vec<&Report> =
-        reports.iter().filter(|report| !report.failures(table).is_empty()).collect();
+        reports.iter().filter(|report| !report.violations.is_empty()).collect();
     for (index, report) in failed.iter().enumerate() {
-        for Violation { rule, detail } in report.failures(table) {
+        for Violation { rule, detail } in report.failures() {
             eprintln!("{} breaks {rule:?}: {detail}", report.cell);
         }
         if index < LOGS_MAX {

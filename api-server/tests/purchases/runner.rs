@@ -21,8 +21,7 @@ pub(crate) fn run(mut cells: Vec<Cell>) -> Vec<Report> {
 
     let is_interrupted = cells.iter().any(|cell| cell.recovery.is_some());
     let batch_size = if is_interrupted { INTERRUPTED_BATCH_CELLS_MAX } else { BATCH_CELLS_MAX };
-    let versions = cells.chunk_by(|left, right| left.version == right.version);
-    let batches = Mutex::new(versions.flat_map(|same_version| same_version.chunks(batch_size)));
+    let batches = Mutex::new(cells.chunks(batch_size));
     let next_batch = || batches.lock().unwrap().next();
 
     let reports = Mutex::new(Vec::new());
@@ -54,7 +53,7 @@ pub(crate) fn run(mut cells: Vec<Cell>) -> Vec<Report> {
 
 async fn run_batch(cells: &[Cell]) -> Vec<Report> {
     let shard_count = if cells[0].recovery.is_some() { 3 } else { 1 };
-    let mut server = Server::start(cells[0].version, shard_count).await;
+    let mut server = Server::start(shard_count).await;
 
     let mut reports = Vec::new();
     for &cell in cells {

@@ -31,7 +31,6 @@ use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
-use crate::cell::Version;
 use crate::interruption::FailingTransport;
 
 pub(crate) const PASSWORD: &str = "correct horse";
@@ -107,12 +106,9 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    pub(crate) async fn start(version: Version, shard_count: u16) -> Self {
-        let version = match version {
-            Version::V3 => ClusterVersion::V3,
-            Version::Newest => ClusterVersion::NEWEST,
-        };
-        let node = Arc::new(LocalNode::with_shards(api_base::time::now_ms(), version, shard_count));
+    pub(crate) async fn start(shard_count: u16) -> Self {
+        let now_ms = api_base::time::now_ms();
+        let node = Arc::new(LocalNode::with_shards(now_ms, ClusterVersion::NEWEST, shard_count));
         // Opening the node must not count towards the first call's timeout.
         node.state().await;
 

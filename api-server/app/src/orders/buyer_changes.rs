@@ -1,21 +1,19 @@
 //! Corrects or erases the buyer of a purchase. `api_domain::purchase` decides which bookings that reaches.
 //!
-//! All bookings are checked before the first changes, since one may be over a limit, or have transfers off. From cluster
-//! version 4 on, the root of several bookings decides the change (`pending_changes`). Otherwise they are changed one by
-//! one, and the code handles these failures:
+//! All bookings are checked before the first changes, since one may be over a limit, or have transfers off. The root of
+//! several paid bookings decides the change (`pending_changes`). A single booking, and those of an unpaid purchase, are
+//! changed one by one, and the code handles these failures:
 //! - A move is under way: it is finished first. One that begins meanwhile is found by a second reading at the end.
 //! - A shard does not answer: the buyer's emails wait for the repeat that changes the named booking, which comes last.
 
 use api_base::problem::Problem;
 use api_domain::owner::{Owner, StoredOrder, buyer_email};
-use api_domain::purchase::{BuyerChange, BuyerRequest, Code, Purchase, PurchaseChange};
-use api_domain::ticket::{Action, Ticket};
+use api_domain::purchase::{BuyerChange, BuyerRequest, Purchase, PurchaseChange};
 use rowlock_client::buyers::Correction;
 use rowlock_client::purchases::ChangeAction;
 use rowlock_client::types::{Booking, BookingState, Buyer};
 use rowlock_client::{Answered, Error, Position};
 use rowlock_proto::ErrorCode;
-use rowlock_proto::version::ClusterVersion;
 
 use super::buyer_details::{check_subscriber_stays, of_account, require_email, set_guest_buyer};
 use super::buyer_notices::{Changed, ChangedDate};
@@ -107,7 +105,7 @@ pub async fn delete(call: &Call, access: OrderAccess) -> Result<Position, Proble
     let access = Box::pin(booking_with_buyer(call, access)).await?;
     let (found, is_staff) = access.resolve(false)?;
     if found.value.extras.buyer.is_none() {
-        // A server of release 0.2.0 erases only the buyer.
+        // Stored data has renewals whose buyer was erased without their reference.
         Box::pin(renewal_reference::erase(&call.app, &found.value)).await?;
         return Ok(found.at);
     }
@@ -125,7 +123,7 @@ async fn change(
 ) -> Result<Answered<Booking>, Problem> {
     let app = &call.app;
     let purchase = Box::pin(current_purchase(app, request.before.clone())).await?;
-    if !pending_changes::is_decided_by_root(app, &purchase).await? {
+    if !purchase.is_decided_by_root() {
         return Box::pin(Progress::new(call, request, is_staff).run(purchase)).await;
     }
 
@@ -214,10 +212,9 @@ impl<'a> Progress<'a> {
         let changed = Box::pin(self.change_all(purchase)).await;
 
         // Whatever was changed is followed up, since a repeat no longer knows what it was before.
-        let renewed = Box::pin(self.renew_codes_at_version_1()).await;
         let listed = Box::pin(self.follow_up()).await;
 
-        match changed.and(renewed).and(listed) {
+        match changed.and(listed) {
             Ok(()) => self.named_after().cloned().ok_or_else(Problem::internal),
             Err(problem) if self.done.is_empty() => Err(problem),
             Err(problem) => Err(problem.after_side_effect()),
@@ -255,32 +252,6 @@ impl<'a> Progress<'a> {
             }
         }
         applied.check()
-    }
-
-    /// From version 2 on, the cluster replaces the codes together with the address.
-    async fn renew_codes_at_version_1(&mut self) -> Result<(), Problem> {
-        let Call { app, request, .. } = self.call;
-        for (part, after) in self.done.iter().zip(&mut self.after) {
-            let booking = &after.value;
-            let old_address = buyer_email(&part.before).or(part.account_address.as_deref());
-            let addresses = old_address.zip(buyer_email(booking));
-            let shard = app.inventory.shard_of(booking.id.slot());
-            if booking.state != BookingState::Confirmed
-                || addresses.is_none_or(|(old, new)| old == new)
-                || app.inventory.cluster_version(shard).await? != ClusterVersion::V1
-            {
-                continue;
-            }
-
-            let codes: Vec<_> = Ticket::as_stored(booking)
-                .filter(|ticket| ticket.is_with_buyer() && ticket.allows(Action::Show))
-                .map(|ticket| Code::of(&ticket))
-                .collect();
-            let change = PurchaseChange::new_codes_of_holder(booking, booking.user, &codes);
-            purchase::apply(app, change, request.step_key()).await.check()?;
-            *after = app.inventory.booking(booking.id).await?;
-        }
-        Ok(())
     }
 
     async fn follow_up(&self) -> Result<(), Problem> {

@@ -11,8 +11,8 @@ use super::pending_changes::current_order;
 use crate::access::order::OrderAccess;
 use crate::access::purchases;
 use crate::app::{App, Call};
+use crate::auth::emails;
 use crate::auth::person::{check_email, check_name, check_phone, plain_address};
-use crate::auth::{emails, orders};
 use crate::identity::caller::Caller;
 use crate::limits::rate_limit::{self, Policy};
 use crate::seasons::holds::{is_open_renewal, may_be_of_season};
@@ -143,9 +143,7 @@ pub(super) async fn set_guest_buyer(
         let detail = "the buyer can only be changed before the payment; contact the organiser";
         return Err(Problem::new(ErrorCode::NotAllowed, detail));
     }
-    let event = app.cached_event(booking.event).await?;
     rate_limit::check_account(&app.limiter, Policy::GuestAccount, &buyer.email).await?;
-    orders::check_purchase_limit(app, &buyer.email, &event, booking).await?;
     Ok(app.inventory.set_buyer_if_held(booking, Some(buyer)).await?)
 }
 

@@ -12,7 +12,6 @@ use tokio::time::Instant;
 
 use crate::access::sold_by;
 use crate::app::{App, Call};
-use crate::auth::orders;
 use crate::brand::language;
 use crate::identity::caller::Caller;
 use crate::limits::guest_holds::{Claim, longest_life};
@@ -77,11 +76,8 @@ pub async fn before_purchase(call: &Call, booking: &Booking) -> Result<(), Probl
     }
     let event = app.cached_event(booking.event).await?;
     Box::pin(language::note_purchase(app, &event, booking, request.step_key())).await;
-    if let Some(email) = buyer_email(booking) {
-        return match caller.is_guest() {
-            true => orders::check_purchase_limit(app, email, &event, booking).await,
-            false => Ok(()),
-        };
+    if buyer_email(booking).is_some() {
+        return Ok(());
     }
     if caller.is_guest() {
         let what = "is required before the payment; set it with PUT /bookings/{bookingId}/buyer";
@@ -99,7 +95,7 @@ pub async fn before_purchase(call: &Call, booking: &Booking) -> Result<(), Probl
     };
     let Some(email) = email else { return Ok(()) };
     match app.inventory.note_account_address(booking.id, &email, caller.user).await {
-        // The cluster is at version 1, or the hold has ended, which the payment reports.
+        // The hold has ended, which the payment reports.
         Ok(_) | Err(Error::Refused(_)) => Ok(()),
         // Nothing was charged, whatever became of the note.
         Err(error) => Err(Error::Unavailable { reason: error.to_string() }.into()),

@@ -15,7 +15,6 @@ use rowlock_client::types::BookingState;
 use rowlock_client::types::{Booking, Event};
 use rowlock_client::{Answered, Position};
 use rowlock_proto::BookingId;
-use rowlock_proto::version::ClusterVersion;
 
 use crate::access::{self, find};
 use crate::app::{App, Call};
@@ -160,12 +159,6 @@ pub async fn settled(
         }
         Some(_) | None => Ok(order),
     }
-}
-
-/// False while the cluster can't sell several dates in one order.
-pub async fn can_combine(app: &App, hold: &Booking) -> bool {
-    let version = app.inventory.cluster_version(app.inventory.shard_of(hold.id.slot())).await;
-    version.is_ok_and(|it| it >= ClusterVersion::V3)
 }
 
 /// Checks the buyer of the caller's holds, and pays for them. `fingerprint` is the hash of the request's body.

@@ -58,8 +58,6 @@ pub async fn hold(
 async fn waive_fees(Call { app, request, .. }: &Call, held: &Booking) -> Result<Booking, Problem> {
     match app.inventory.waive_fees(held.id, held.user, request.step_key()).await {
         Ok(waived) => Ok(waived.value),
-        // A cluster before its upgrade refuses, but there is nothing to take off.
-        Err(Error::Refused(_)) if held.extras.fees == 0 => Ok(held.clone()),
         Err(error) => {
             if matches!(error, Error::Refused(_)) {
                 // If the release fails, the hold expires by itself.

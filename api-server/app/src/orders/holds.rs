@@ -135,18 +135,6 @@ impl Customer {
         }
         let held = held?;
 
-        if let Some(email) = email
-            && let Err(problem) =
-                Box::pin(orders::check_purchase_limit(app, email, event, &held.value)).await
-        {
-            // Release the hold, unless the check failed temporarily and the guest can retry with the same idempotency key.
-            // If the release fails, the hold expires by itself.
-            if problem.code() == ErrorCode::LimitExceeded || !request.repeatable {
-                drop(Box::pin(release(&self.call, &held.value)).await);
-            }
-            return Err(problem);
-        }
-
         if let Some(buyer) = &self.buyer {
             Box::pin(buyer_details::set_on_new_hold(&self.call, &held, buyer.clone())).await?;
         }

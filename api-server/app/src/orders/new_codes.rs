@@ -11,7 +11,6 @@ use api_domain::owner::{StoredOrder, buyer_email};
 use api_domain::purchase::{Code, CodeRenewal, Purchase, PurchaseChange, has_links, part_key};
 use rowlock_client::types::{Booking, BookingId, BookingState, TicketId, UserId};
 use rowlock_proto::ErrorCode;
-use rowlock_proto::version::ClusterVersion;
 
 use super::one_date::transfers::was_sent_by;
 use super::pending_changes;
@@ -71,7 +70,6 @@ async fn open_renewal(app: &App, order: &Booking) -> Result<Option<StoredOrder>,
 /// Ends the link of an open renewal, and sends the offer again with a new one.
 async fn replace_renewal_link(call: &Call, lead: &StoredOrder) -> Result<(), Problem> {
     let Call { app, caller, request } = call;
-    app.require_version(ClusterVersion::V4, "replacing the link of a renewal").await?;
     let change = PurchaseChange::new_link_of_renewal(lead, caller.user).ok_or_else(no_tickets)?;
     count_email(app, lead.id, lead.user).await?;
 
@@ -108,16 +106,8 @@ async fn needs_purchase(
     if *holder != order.user {
         return Ok(false);
     }
-    if has_links(order, &order.ledger) {
+    if has_links(order, &order.ledger) || CodeRenewal::ByRoot.exceeds_transfers(order) {
         return Ok(true);
-    }
-
-    if CodeRenewal::ByRoot.exceeds_transfers(order) {
-        let shard = app.inventory.shard_of(order.id.slot());
-        let version = app.inventory.cluster_version(shard).await?;
-        if CodeRenewal::best_at(version).exceeds_transfers(order) {
-            return Ok(true);
-        }
     }
 
     // An earlier attempt may have gone through the root, for a visitor who has come back since.
@@ -175,7 +165,7 @@ async fn renew_purchase(call: &Call, holding: &Holding) -> Result<bool, Problem>
         orders.push(Order::new(order.clone(), context));
     }
     let renewed = renewed_earlier(call, &orders).await?;
-    let renewal = Box::pin(renewal_for(app, &purchase, &orders)).await?;
+    let renewal = renewal_for(&purchase, &orders);
     if !Purchase::has_codes_to_replace(&orders, &renewed, renewal) {
         return Err(no_tickets());
     }
@@ -189,7 +179,7 @@ async fn renew_purchase(call: &Call, holding: &Holding) -> Result<bool, Problem>
         return Ok(true);
     }
 
-    let change = Purchase::new_codes(&actor, &orders, &renewed, renewal);
+    let change = Purchase::new_codes(&actor, &orders, &renewed);
     let applied = purchase::apply(app, change, request.key()).await;
     applied.check()?;
 
@@ -201,20 +191,14 @@ async fn renew_purchase(call: &Call, holding: &Holding) -> Result<bool, Problem>
 }
 
 /// Chooses the commands that replace the codes of `orders`.
-async fn renewal_for(
-    app: &App,
-    purchase: &Purchase,
-    orders: &[Order],
-) -> Result<CodeRenewal, Problem> {
-    let best = CodeRenewal::best_at(pending_changes::cluster_version(app, purchase).await?);
-
+fn renewal_for(purchase: &Purchase, orders: &[Order]) -> CodeRenewal {
     // A single booking is its own root. Several have none that decides while one of them is unpaid.
     let is_single = matches!(orders, [only] if !has_links(only, &only.ledger));
-    Ok(if is_single || purchase.is_decided_by_root() {
-        best
+    if is_single || purchase.is_decided_by_root() {
+        CodeRenewal::ByRoot
     } else {
-        best.min(CodeRenewal::Recall)
-    })
+        CodeRenewal::Recall
+    }
 }
 
 /// Returns the tickets whose present codes an earlier attempt of this request has made.

@@ -1,4 +1,4 @@
-//! Carries out the changes that a purchase's root decides: those of the buyer and the codes, from cluster version 4 on.
+//! Carries out the changes that a purchase's root decides: those of the buyer and the codes.
 //!
 //! The request that begins a change also finishes it. The code handles these failures:
 //! - The server dies, or a shard does not answer: the server that reconciles the root's shard learns of the change from the
@@ -9,7 +9,6 @@
 //!   they are. They are given up only if the next change needs the root.
 //! - Two servers finish at once: each booking follows once, but an email may be sent twice.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use api_base::problem::Problem;
@@ -18,11 +17,10 @@ use api_domain::owner::{StoredOrder, buyer_email};
 use api_domain::purchase::{Decision, Purchase, PurchaseChange};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+use rowlock_client::Answered;
 use rowlock_client::purchases::PendingChange;
 use rowlock_client::types::{Booking, BookingId, RequestKey, ShardId};
-use rowlock_client::{Answered, Error};
 use rowlock_proto::ErrorCode;
-use rowlock_proto::version::ClusterVersion;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -94,26 +92,6 @@ pub(super) async fn current_order(
         return Err(orders::link_replaced());
     }
     Ok(now)
-}
-
-/// True if changes of this purchase go through its root. Otherwise they are sent booking by booking.
-pub(super) async fn is_decided_by_root(app: &App, purchase: &Purchase) -> Result<bool, Error> {
-    Ok(purchase.is_decided_by_root() && cluster_version(app, purchase).await? >= ClusterVersion::V4)
-}
-
-/// Returns the lowest version that is in force in the purchase's shards.
-pub(super) async fn cluster_version(
-    app: &App,
-    purchase: &Purchase,
-) -> Result<ClusterVersion, Error> {
-    let shards: BTreeSet<ShardId> =
-        purchase.bookings().map(|order| app.inventory.shard_of(order.id.slot())).collect();
-
-    let mut lowest = ClusterVersion::NEWEST;
-    for shard in shards {
-        lowest = lowest.min(app.inventory.cluster_version(shard).await?);
-    }
-    Ok(lowest)
 }
 
 pub(super) fn decision(key: RequestKey) -> Decision {
@@ -235,8 +213,6 @@ pub async fn round(app: &App, ahead: Duration) {
                 }
                 backlog.schedule_found(app, shard, roots.value).await;
             }
-            // Nodes of earlier releases don't know the query, and have no such changes.
-            Err(error) if error.code() == Some(ErrorCode::Malformed) => {}
             Err(error) => {
                 tracing::debug!(shard = shard.0, %error, "scanning a shard for changes failed");
                 backlog.schedule_scan(shard);

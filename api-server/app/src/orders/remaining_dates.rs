@@ -1,6 +1,6 @@
 //! Refunds or reseats all dates that a buyer still has. `api_domain::purchase` decides the commands.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use api_base::problem::Problem;
 use api_base::time;
@@ -15,7 +15,6 @@ use rowlock_client::types::{Booking, BookingId, EventId, ExchangeOrder, SeatStat
 use rowlock_client::{Answered, Error, Principal, Refusal};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::currency::{cash_step, round_cash};
-use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 use tokio::time::Instant;
 
@@ -207,8 +206,6 @@ async fn read(
     if !is_staff {
         return Err(permission.not_allowed());
     }
-    // Only the journal of requests tells a repeat which dates are done.
-    app.require_version_3("dates").await?;
 
     let layout = find::layout_for(app, &found.value).await?;
     require_known(&layout, seats)?;
@@ -284,10 +281,8 @@ async fn reseating(
     substituted: &[(u32, u32)],
 ) -> Result<Reseating, Problem> {
     let layout = find::layout_for(app, &date.order).await?;
-    let version = app.version_of(date.order.event).await?;
-    let accepted_types = Box::pin(accepted_types(app, date.order.event, version)).await?;
 
-    let seats = match date.channel_for_exchange(version) {
+    let seats = match date.channel_for_exchange() {
         Some(channel) => app.inventory.channel_seats(date.order.event, channel).await?,
         None => app.inventory.seats(date.order.event).await?,
     };
@@ -320,20 +315,7 @@ async fn reseating(
             categories.insert(substitute, category);
         }
     }
-    Ok(Reseating { date, new_seats, free, shared_channels, categories, accepted_types })
-}
-
-/// Returns the ticket types that are on sale, if the cluster refuses all others in an exchange.
-async fn accepted_types(
-    app: &App,
-    event: EventId,
-    version: ClusterVersion,
-) -> Result<Option<BTreeSet<String>>, Error> {
-    if version >= ClusterVersion::V4 {
-        return Ok(None);
-    }
-    let on_sale = app.inventory.terms_summary(event).await?.value.ticket_types;
-    Ok(Some(on_sale.into_iter().map(|(ticket_type, _)| ticket_type.name).collect()))
+    Ok(Reseating { date, new_seats, free, shared_channels, categories })
 }
 
 /// Pays the refunds as parts of the change, so that they cause no emails of their own. One that stays owed gets its email
@@ -457,19 +439,9 @@ async fn problem_of(app: &App, named: &Booking, refusal: DateRefusal) -> Problem
             ErrorCode::BookingStateConflict,
             "the new seats differ from the old ones in number or category; change the dates one by one",
         ),
-        DateRefusal::TypeRemoved(event, name) => {
-            let detail = format!(
-                "the ticket type {name:?} was removed; add it to this date again, or change the dates one by one"
-            );
-            let problem =
-                Problem::new(ErrorCode::TicketTypeUnknown, detail).with("name", json!(name));
-            return naming_date(app, problem, event).await;
-        }
     };
-    naming_date(app, Problem::new(code, detail), event).await
-}
 
-async fn naming_date(app: &App, problem: Problem, event: EventId) -> Problem {
+    let problem = Problem::new(code, detail);
     match app.cached_event(event).await {
         Ok(event) => on_date(problem, &event).with("eventId", json!(event.id.to_string())),
         Err(error) => error.into(),

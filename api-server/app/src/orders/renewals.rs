@@ -39,7 +39,6 @@ use rowlock_facts::attributes::keys::renewal::REFERENCE;
 use rowlock_facts::attributes::keys::season as key;
 use rowlock_facts::attributes::names::{RenewalRecord, SeasonRecord};
 use rowlock_proto::ErrorCode;
-use rowlock_proto::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -89,7 +88,7 @@ pub struct NewRenewals {
     /// If true, the deadline holds only these subscribers' places, and doesn't raise a `keepUntil` that the season has.
     #[serde(default)]
     own_deadline: bool,
-    /// Seats that stand in for subscribers' own on one date. Needs cluster version 4.
+    /// Seats that stand in for subscribers' own on one date.
     #[serde(default)]
     #[schema(max_items = 500)]
     substitutes: Vec<SubstituteSeat>,
@@ -639,9 +638,6 @@ pub async fn offer(
     let warnings = Box::pin(rename_warnings(&call.app, season, &new.subscribers)).await?;
     let plans = Plans::read(&call.app, season).await?;
     let substitutes = parse_substitutes(season, &plans, &new.substitutes)?;
-    if !substitutes.is_empty() {
-        call.app.require_version(ClusterVersion::V4, "a substitute seat").await?;
-    }
     if !is_dry_run
         && season.status() == SeasonStatus::Interrupted
         && !Box::pin(next_date::is_any_waiting(&call.app, season)).await?

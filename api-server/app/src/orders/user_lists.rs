@@ -18,7 +18,8 @@ const LEASE: Duration = Duration::from_secs(20);
 
 /// Starts one consumer loop per shard. Each loop releases its lease when `stop` is cancelled.
 pub fn start(app: &App, stop: &CancellationToken) -> JoinSet<()> {
-    // Unique to this run of this process. Without the version, nodes would take it for an earlier release.
+    // The name is unique to this run of this process. It ends with the newest version that this server supports, because
+    // nodes report a holder without one as an outdated API server.
     let version = ClusterVersion::NEWEST.number();
     let holder = format!("api-{}-{:016x}-v{version}", std::process::id(), rand::random::<u64>());
     let consumer = Consumer { name: CONSUMER.to_owned(), holder, lease: LEASE };

@@ -22,7 +22,6 @@ use rowlock_client::{Client, Error};
 use rowlock_facts::attributes::keys::event::{ANNOUNCED_MAP, RUN, SEASONS};
 use rowlock_facts::attributes::{self, AttributesOf, Patch};
 use rowlock_proto::ErrorCode;
-use rowlock_proto::version::ClusterVersion;
 use serde::Deserialize;
 use utoipa::ToSchema;
 
@@ -564,13 +563,9 @@ impl Copying<'_> {
         Ok(())
     }
 
-    /// Marks a new date's blocked seats as removed. Before version 4, their reason has done that.
+    /// Marks a new date's blocked seats as removed.
     async fn removed_seats(&self) -> Result<(), Problem> {
         let Self { app, from, to, id, user, .. } = *self;
-        if from.removed.is_empty() || app.version_of(id).await? < ClusterVersion::V4 {
-            return Ok(());
-        }
-
         let map = to.spec().map;
         for seats in Vec::from_iter(from.removed.iter().copied()).chunks(SEATS_PER_COMMAND_MAX) {
             let marked = app.inventory.replace_map(id, map, map, seats, user, self.key()).await;

@@ -152,12 +152,10 @@ fn sold_places(order: &StoredOrder) -> Vec<TypedPlace<'_>> {
     let former = order.ledger.former_places.iter();
     let former = Vec::from_iter(former.map(|place| (place.number, place.ticket_type.as_str())));
 
-    // Nodes of release 0.2.0 list the former places only after a refund. Without one, a place from an exchange stands in.
-    let mut exchanged = current.iter().filter(|(number, _)| *number as usize >= sold.len());
     let mut typed = Vec::new();
     for (number, &kind) in (0_u32..).zip(&sold) {
         let same_number = current.iter().chain(&former).find(|(other, _)| *other == number);
-        typed.extend(same_number.or_else(|| exchanged.next()).map(|&found| (kind, found)));
+        typed.extend(same_number.map(|&found| (kind, found)));
     }
     typed
 }

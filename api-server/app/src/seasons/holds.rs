@@ -22,7 +22,6 @@ use rowlock_client::{Answered, CLUSTER, Error, Position, Principal};
 use rowlock_facts::attributes::names::{RenewalRecord, SeasonRecord};
 use rowlock_facts::attributes::{Patch, keys};
 use rowlock_proto::ErrorCode;
-use rowlock_proto::version::ClusterVersion;
 
 use super::renewal_terms::RenewalTerms;
 use super::stock::{Plans, shared_channels};
@@ -251,7 +250,7 @@ fn part_hold(
     (hold, Request::of_season(&season.id, format!("{} {}", lead.id, event.id)).key())
 }
 
-/// Holds one date, with the concession of each place. Without concessions and shared seats, cluster version 3 will do.
+/// Holds one date, with the concession of each place.
 pub(crate) async fn hold_date(
     app: &App,
     (season, date): (&Season, &Event),
@@ -354,15 +353,12 @@ pub(crate) async fn complete_with(
     }
     let lead = &lead;
 
-    // Many renewals are never paid, so their further dates get the buyer with the payment. Before version 4, the limits
-    // for an address could refuse that.
-    let omits_buyer = record.renewal && app.version_of(lead.event).await? >= ClusterVersion::V4;
-
     let types = concessions::of_order(season, lead);
     let dates = Vec::from_iter(further_dates(season, lead));
     let holds = Vec::from_iter(dates.iter().map(|event| {
         let (mut hold, key) = part_hold(season, lead, &record, event);
-        if omits_buyer {
+        if record.renewal {
+            // Many renewals are never paid, so their further dates get the buyer with the payment.
             hold.buyer = None;
         }
         Box::pin(hold_part(app, (season, event), (hold, key), &types, cards_of(event.id), terms))

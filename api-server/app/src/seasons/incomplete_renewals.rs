@@ -1,13 +1,13 @@
 //! Holds the further dates of renewals that hold only their first.
 //!
-//! Release 0.2.0 offered such renewals, and an interrupted offer leaves one. The cluster protects only seats that are
-//! held. So every request that can take a kept seat from a date calls [`complete_for`] first, and leaves the refusal to
-//! the cluster.
+//! An interrupted offer leaves such a renewal, and stored data has some that were offered so. The cluster protects only
+//! seats that are held. So every request that can take a kept seat from a date calls [`complete_for`] first, and leaves
+//! the refusal to the cluster.
 //!
 //! The code handles these cases:
 //! - A date has lost the seat already: the other dates are held, and the request goes on.
 //! - The cluster does not answer, or the request runs out of time: it changes nothing, and a repeat has less to do.
-//! - A server of 0.2.0 offers more renewals: they have higher numbers than the bookings that are skipped.
+//! - A later offer is interrupted: its renewal has a higher number than the bookings that are skipped.
 
 use api_base::problem::{Problem, is_outage};
 use api_domain::owner::{StoredOrder, buyer_email};

@@ -44,7 +44,6 @@ use rowlock_facts::attributes::names::{SeasonList, SeasonRecord};
 use rowlock_facts::attributes::values::Concession;
 use rowlock_proto::ErrorCode;
 use rowlock_proto::currency::steps;
-use rowlock_proto::version::ClusterVersion;
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -190,8 +189,7 @@ impl Season {
     /// True if the cluster lets the desk sell a season ticket for a date whose online sale has ended.
     async fn desk_sells(&self, app: &App, date: &Event) -> Result<bool, Error> {
         let ends_ms = app.inventory.event_details(date.id).await?.value.desk_ends_ms;
-        Ok(!(1..=self.now_ms).contains(&ends_ms)
-            && app.version_of(date.id).await? >= ClusterVersion::V4)
+        Ok(!(1..=self.now_ms).contains(&ends_ms))
     }
 
     /// Returns the season as it is sold to the buyer of this hold.

@@ -16,7 +16,6 @@ use api_domain::owner::StoredOrder;
 use futures_util::future::try_join_all;
 use rowlock_client::combined::CombinedOrder;
 use rowlock_proto::ErrorCode;
-use rowlock_proto::version::ClusterVersion;
 
 use super::Season;
 use super::renewal_terms::RenewalTerms;
@@ -32,10 +31,6 @@ pub(crate) async fn check(
     let Some(record) = any_date.ledger.season.as_deref().filter(|it| it.renewal) else {
         return Ok(());
     };
-    // Before version 4 no renewal changes.
-    if app.version_of(any_date.event).await? < ClusterVersion::V4 {
-        return Ok(());
-    }
 
     let reads =
         Vec::from_iter(order.parts().map(|part| Box::pin(app.inventory.order(part.booking))));

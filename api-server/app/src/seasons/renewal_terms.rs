@@ -304,8 +304,6 @@ impl RenewalTerms {
         let amend = app.inventory.amend_season_hold(order.id, amendment, CLUSTER, request_key());
         match Box::pin(amend).await {
             Ok(amended) => Ok(amended.value),
-            // Before version 4 no renewal changes. Its dates differ only by the moment at which a checkout extended them.
-            Err(error) if error.code() == Some(ErrorCode::UpgradeNotFinalized) => Ok(order),
             Err(Error::Refused(_))
                 if !self.is_extension
                     && order.state == BookingState::Held

@@ -26,7 +26,6 @@ use rowlock_facts::attributes::values::Concession;
 use rowlock_facts::attributes::{AttributesOf, Patch};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::currency::steps;
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::SEATS_PER_BLOCKING_MAX;
 use rowlock_types::attributes::KEYS_MAX;
 use serde::Deserialize;
@@ -61,7 +60,7 @@ pub struct NewSeason {
     #[schema(value_type = BTreeMap<String, f64>)]
     prices: BTreeMap<String, Decimal>,
     /// Prices like `prices` for up to 8 ticket types, by name. Every date must have these types, and none as its first.
-    /// None may exceed `prices`. Needs cluster version 4.
+    /// None may exceed `prices`.
     #[schema(value_type = Option<BTreeMap<String, BTreeMap<String, f64>>>)]
     concessions: Option<ConcessionPrices>,
     /// Start of the online sale; at once if omitted. The dates' own starts don't apply.
@@ -81,7 +80,7 @@ pub struct SeasonChange {
     /// Replaces all concessions. One that an open renewal has can't be removed, and its price needs `repriceRenewals`.
     #[schema(value_type = Option<BTreeMap<String, BTreeMap<String, f64>>>)]
     concessions: Option<ConcessionPrices>,
-    /// If true, open renewals cost the new `prices` and `concessions` too, unless they have their own. Needs cluster version 4.
+    /// If true, open renewals cost the new `prices` and `concessions` too, unless they have their own.
     reprice_renewals: Option<bool>,
     sale_start_date: Option<String>,
     /// A time that has passed gives the kept seats to the sale of single tickets, for good.
@@ -124,10 +123,6 @@ async fn stored_concessions(
     }
 
     for date in Vec::from_iter(season.remaining()) {
-        if app.version_of(date.id).await? < ClusterVersion::V4 {
-            let detail = "concessions need cluster version 4: an operator has to run `rowctl upgrade finalize`";
-            return Err(Problem::new(ErrorCode::UpgradeNotFinalized, detail));
-        }
         let types = app.inventory.terms_summary(date.id).await?.value.ticket_types;
         for name in given.keys() {
             let fault = match types.iter().position(|(it, _)| it.name == *name) {
@@ -262,7 +257,6 @@ pub async fn create(call: &Call, new: NewSeason) -> Result<Answered<Season>, Pro
     let Call { app, caller, request } = call;
     let (dates, now_ms) = find_dates(call, &new.event_ids).await?;
     check_id("name", &new.name, CODE_BYTES_MAX)?;
-    app.require_version_3("a season").await?;
     let id = Box::pin(id_of(call, dates[0].id, &new.name)).await?;
     match app.fresh_attributes(SeasonRecord::of(&id)).await?.get(key::REQUEST)? {
         None => {}
@@ -517,9 +511,6 @@ async fn check_repricing(
     new: &Season,
     reprices: bool,
 ) -> Result<(), Problem> {
-    if reprices {
-        app.require_version(ClusterVersion::V4, "changing a renewal").await?;
-    }
     let changed = Vec::from_iter(old.concessions.iter().filter(|it| !new.concessions.contains(it)));
     let added =
         Vec::from_iter(new.concessions.iter().filter(|it| old.concession(&it.name).is_none()));

@@ -14,7 +14,6 @@ use rowlock_client::types::{Booking, BookingState, Event, EventId, SeatState, Se
 use rowlock_client::{Answered, Error};
 use rowlock_facts::attributes::keys;
 use rowlock_proto::ErrorCode;
-use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
 use super::holds::{ended, may_be_of_season, on_date, places};
@@ -205,9 +204,6 @@ pub(super) async fn shared_channels(
             && !other.is_paused
             && other.renewals.is_none_or(|(_, until_ms)| until_ms <= season.now_ms)
     });
-    if others.is_empty() || app.version_of(date.id).await? < ClusterVersion::V4 {
-        return Ok(Vec::new());
-    }
     Ok(others.into_iter().map(|other| other.name).collect())
 }
 

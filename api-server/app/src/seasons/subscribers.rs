@@ -327,7 +327,7 @@ pub struct SubscriberTable {
 /// so that both lead to the same offer.
 ///
 /// Only the text decides, since a table must give the same references whenever it is read. Neither the header nor the
-/// form is enough: release 0.2.0, which had no download, may have offered another table with one of them.
+/// form is enough: stored offers may stem from another table with one of them, whose references were not read.
 fn is_downloaded(reference_header: &str, reference: &str) -> bool {
     reference_header.eq_ignore_ascii_case(REFERENCE_HEADER)
         && reference.parse::<BookingReference>().is_ok()
@@ -335,8 +335,8 @@ fn is_downloaded(reference_header: &str, reference: &str) -> bool {
 
 /// Clears the customer numbers that an offer does not need to tell subscribers apart.
 ///
-/// The reference is part of an offer's identity, and release 0.2.0 read none from a table. A table that was offered
-/// then must still count as offered before.
+/// The reference is part of an offer's identity, and stored data has offers from tables whose references were not read.
+/// Such a table must still count as offered before.
 fn clear_needless_references(subscribers: &mut [Subscriber], reference_header: &str) {
     let person = |it: &Subscriber| {
         if it.email.is_empty() { it.name.clone() } else { it.email.to_lowercase() }

@@ -175,7 +175,7 @@ impl LastDate {
         })
     }
 
-    /// Releases before 0.3.0 changed seats for good date by date, which looks like a courtesy on the last one.
+    /// Staff may have changed seats for good date by date, which looks like a courtesy on the last one.
     fn doubt_about(&self, places: &Places) -> Option<SubscriptionDoubt> {
         if places.is_set_by_staff {
             None
@@ -239,12 +239,14 @@ pub(super) async fn describe(
         created_ms: root.created_ms,
         earliest_end_ms: earliest_end_ms(root),
         position,
-        cursor: last.and_then(|last| released_cursor(season, last)).unwrap_or(position),
+        cursor: last.and_then(|last| number_on_last_date(season, last)).unwrap_or(position),
     })
 }
 
-/// Release 0.2.0 pages through the bookings of the season's last date. Servers of both releases may serve one list.
-fn released_cursor(season: &Season, last: &LastDate) -> Option<u64> {
+/// Returns the number of the booking on the season's last date, which orders next year's list.
+///
+/// Any API server may serve the next page. One that ordered the list differently would skip subscribers without an error.
+fn number_on_last_date(season: &Season, last: &LastDate) -> Option<u64> {
     let date = season.dates.iter().rfind(|date| date.state != EventState::Cancelled)?;
     (date.id == last.event).then(|| u64::from(last.booking.locator().seq()))
 }

@@ -40,13 +40,13 @@ async fn set_indexed(app: &App, id: UserId, address: &str, is_listed: bool) -> R
     let patch = Patch::default().set_flag(FRIENDS.of(&id), is_listed);
     let key = Request::of_friend(id, is_listed).key();
     match app.set_attributes(FriendIndex::of(address, id), patch, id, key).await {
-        // Tickets are also sent under version 1, which has no attributes, and when the index is full.
+        // Tickets are also sent when the index is full.
         Err(Error::Refused(_)) => Ok(()),
         set => set,
     }
 }
 
-/// Returns the friends with this address, except those from releases without the index.
+/// Returns the friends with this address, except those that were stored without an entry in the index.
 pub(crate) async fn with_address(app: &App, address: &str) -> Result<Vec<UserId>, Problem> {
     let mut found = Vec::new();
     for part in FriendIndex::all_parts(address) {

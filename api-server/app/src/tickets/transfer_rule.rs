@@ -33,7 +33,6 @@ pub async fn set(call: &Call, event: EventId, is_allowed: bool) -> Result<(), Pr
     let Call { app, caller, request } = call;
     let wanted = (!is_allowed).then_some(());
 
-    // Without a change there is nothing to write, which cluster version 1 would refuse.
     if app.fresh_attributes(event).await?.get(TRANSFERS_OFF) == Ok(wanted) {
         return Ok(());
     }

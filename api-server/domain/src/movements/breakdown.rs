@@ -1,6 +1,6 @@
 //! Splits the movements of an order among its ticket types, or its categories.
 //!
-//! A refund counts with the places that it records. One from before cluster version 3 records none, and is matched with
+//! A refund counts with the places that it records. Stored data has refunds without any, and each is matched with
 //! former tickets by its amount. Either way the parts of a movement add up, and tickets sold less tickets given up are
 //! the valid ones.
 

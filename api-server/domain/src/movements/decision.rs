@@ -12,7 +12,7 @@ pub struct Decision<'a> {
     /// The first part. The cluster stores the taxes of all parts with it.
     pub first: Refund<'a>,
     pub kind: RefundKind,
-    /// The places that were given up; `None` before cluster version 3, which began to record them.
+    /// The places that were given up; `None` for a refund that was stored without them.
     pub places: Option<Vec<&'a FormerPlace>>,
     /// The amount of each part.
     amounts: Vec<u64>,

@@ -237,15 +237,6 @@ impl Owed {
     }
 }
 
-/// Returns the sum that a move from `old` to `new` has refunded; `None` if no such move has got so far.
-pub fn refunded_by_move(old: &Booking, new: &Booking) -> Option<u64> {
-    // A move sells first. Whatever names the new order before that was written by a person.
-    direct_sale(new)?;
-    let moved = RefundCause::Moved { to: new.id.reference() };
-    let last = refunds(old).filter(|it| it.cause() == moved).last()?;
-    Some(refunds(old).filter(|it| it.was_decided_with(&last)).map(|it| it.amount).sum())
-}
-
 /// Returns the fees that were withheld from the refunds of returned places.
 pub fn return_fees(booking: &Booking) -> u64 {
     booking.extras.money.as_ref().map_or(0, |money| money.return_fees)

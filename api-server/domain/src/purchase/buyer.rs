@@ -1,7 +1,7 @@
 //! Finds the bookings of a purchase that have one buyer, and decides how that buyer is changed or erased.
 //!
 //! The bookings lie in several shards, so they change one by one. The code handles these failures:
-//! - The server dies between two: from version 4 on, any server goes on (`pending.rs`). Before that, the
+//! - The server dies between two: if the root has decided the change, any server goes on (`pending.rs`). Otherwise the
 //!   named booking changes last, so a repeat finds the rest by its old address.
 //! - The desk has moved tickets to another buyer: that booking stays as it is.
 //! - The caller has a link that new codes were meant to end: other bookings with tickets stay as they are.
@@ -197,8 +197,8 @@ impl Purchase {
             return Vec::from_iter(has_buyer.then(|| set_as(actor.principal_for(order))));
         };
 
-        // The cluster lets a seller replace a deleted buyer only from version 3 on, and only while the booking has a note
-        // of the deletion, which a move does not copy. The booking's own user needs no note.
+        // The cluster lets a seller replace a deleted buyer only while the booking has a note of the deletion, which
+        // a move does not copy. The booking's own user needs no note.
         let replaces_deleted =
             !order.desk && order.extras.buyer.is_none() && self.had_address(order, &buyer.email);
 
@@ -235,7 +235,7 @@ impl Purchase {
     }
 
     fn have_same_buyer(&self, one: &StoredOrder, other: &StoredOrder) -> bool {
-        // Release 0.2.0 corrects only one date of a renewal.
+        // Stored data has renewals whose buyer was corrected on only one date.
         if is_offered_with_buyer(one) && is_offered_with_buyer(other) {
             return true;
         }
@@ -341,7 +341,7 @@ fn may_have_kept_link(order: &StoredOrder) -> bool {
     !sent.is_empty() && unused.all(|ticket| sent.contains(&ticket.place.number))
 }
 
-/// True if `old` got new codes by itself, as in earlier releases, when the tickets of `new` had left it already.
+/// True if `old` got new codes by itself when the tickets of `new` had left it already. Stored data has such purchases.
 fn was_renewed_alone_after_move(old: &StoredOrder, new: &StoredOrder) -> bool {
     if old.access.link_key.is_none_or(is_part_key) {
         return false;

@@ -29,7 +29,7 @@ pub enum DateCommand {
     Judge {
         is_fine: bool,
     },
-    /// An organiser's refund of places, as every cluster version knows it.
+    /// An organiser's refund of places, without further options.
     RefundPlaces {
         places: Vec<u32>,
         seats: Vec<u32>,

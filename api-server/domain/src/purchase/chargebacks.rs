@@ -26,7 +26,7 @@ impl Purchase {
     }
 
     /// Records those parts of a chargeback that are missing. With `counts_payouts`, it can also take money that the desk
-    /// has paid out, which the cluster accepts from version 3 on.
+    /// has paid out.
     pub fn charge_back(
         &self,
         order: &ChargebackOrder,

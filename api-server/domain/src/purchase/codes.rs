@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 use rowlock_client::Principal;
 use rowlock_client::buyers::Correction;
 use rowlock_client::types::{Booking, BookingId, Buyer, TicketId, UserId};
-use rowlock_proto::version::ClusterVersion;
 
 use super::{Actor, Command, DateCommand, Purchase, PurchaseChange, Step};
 use crate::movements::is_voided_by_chargeback;
@@ -16,29 +15,16 @@ use crate::order::Order;
 use crate::owner::{Owner, StoredOrder, buyer_email};
 use crate::ticket::{Action, Ticket, are_tickets_withheld};
 
-/// The commands that replace a buyer's codes. Each kind reaches all tickets of the kinds before it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// The commands that replace a buyer's codes where transfers are not enough.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CodeRenewal {
-    /// A transfer of each ticket to its holder. It is all that a friend has.
-    Transfers,
-    /// A recall with the same buyer. It also reaches the ticket of a visitor who has stepped out.
+    /// A recall with the same buyer. It reaches the ticket of a visitor who has stepped out.
     Recall,
     /// A change that the root decides. It also reaches tickets that a chargeback or a review bars.
     ByRoot,
 }
 
 impl CodeRenewal {
-    /// Returns the last kind whose commands a cluster version has.
-    pub fn best_at(version: ClusterVersion) -> Self {
-        if version >= ClusterVersion::V4 {
-            Self::ByRoot
-        } else if version >= ClusterVersion::V3 {
-            Self::Recall
-        } else {
-            Self::Transfers
-        }
-    }
-
     /// True if it replaces a code of the buyer that transfers would leave valid.
     pub fn exceeds_transfers(self, order: &Order) -> bool {
         order.tickets().any(|ticket| self.reaches(order, &ticket) && !ticket.allows(Action::Send))
@@ -50,7 +36,6 @@ impl CodeRenewal {
         }
 
         match self {
-            Self::Transfers => ticket.allows(Action::Send),
             Self::Recall => {
                 ticket.allows(Action::Send)
                     || (ticket.allows(Action::Show) && buyer_for_recall(order).is_some())
@@ -138,8 +123,9 @@ impl Purchase {
         actor: &Actor,
         orders: &[Order],
         renewed: &BTreeSet<TicketId>,
-        renewal: CodeRenewal,
     ) -> PurchaseChange {
+        let renewal = CodeRenewal::Recall;
+
         let mut steps = Vec::new();
         for order in orders {
             if renewal.exceeds_transfers(order) {
@@ -148,9 +134,9 @@ impl Purchase {
             }
 
             let is_renewed = |ticket: &Ticket<'_>| renewed.contains(&ticket.id());
-            let due = order.tickets().filter(|ticket| {
-                CodeRenewal::Transfers.reaches(order, ticket) && !is_renewed(ticket)
-            });
+            let due = order
+                .tickets()
+                .filter(|ticket| renewal.reaches(order, ticket) && !is_renewed(ticket));
             steps.extend(due.map(|ticket| Code::of(&ticket).renewal(order.id, order.user)));
 
             if !order.tickets().any(|ticket| ticket.allows(Action::Send) || is_renewed(&ticket)) {
@@ -192,6 +178,6 @@ fn recall(order: &Order, actor: &Actor) -> Option<Step> {
 fn end_link(order: &Order, actor: &Actor) -> Option<Step> {
     let has_link = buyer_email(order).is_some();
 
-    // Before cluster version 3, links have no versions, and the command is refused.
+    // The step is optional, so that a booking without tickets can't keep the others from getting new codes.
     recall(order, actor).filter(|_| has_link).map(Step::optional)
 }

@@ -1,4 +1,4 @@
-//! Changes of the buyer or the codes that the root decides, from cluster version 4 on.
+//! Changes of the buyer or the codes that the root decides.
 //!
 //! The root stores such a change until all bookings have followed it, so any server can finish it. A booking's *epoch* is
 //! that of the last change which it has followed. The core's `sales/purchase_changes.rs` has the protocol.
@@ -264,7 +264,7 @@ impl Purchase {
         let all = (0..).take(count);
         let Some(origin) = &member.origin else { return all.collect() };
 
-        // A move before version 4 recorded only places. Those of the sale have the numbers of their cards.
+        // Stored data has moves that record only places. Those of the sale have the numbers of their cards.
         let moved = match self.departure_of(member) {
             Some(departure) if !departure.cards.is_empty() => &departure.cards,
             Some(_) | None => &origin.link.places,

@@ -11,7 +11,6 @@ use rowlock_client::Principal;
 use rowlock_client::refunds::BookingRefund;
 use rowlock_client::types::{BookingId, Cart, EventId, ExchangeOrder, Tender};
 use rowlock_proto::currency::split;
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{PRICE_MAX, SEATS_PER_HOLD_MAX};
 
 use super::{Command, DateCommand, Purchase, PurchaseChange, Step};
@@ -43,12 +42,10 @@ pub struct RemainingDate {
 }
 
 impl RemainingDate {
-    /// Returns the sales channel whose kept seats an exchange may take, by the cluster's rule. That is the booking's own,
-    /// except for a season ticket before cluster version 4.
-    pub fn channel_for_exchange(&self, version: ClusterVersion) -> Option<&str> {
+    /// Returns the sales channel whose kept seats an exchange may take. By the cluster's rule, that is the booking's own.
+    pub fn channel_for_exchange(&self) -> Option<&str> {
         let channel = self.order.extras.channel.as_str();
-        let is_allowed = self.order.ledger.season.is_none() || version >= ClusterVersion::V4;
-        (!channel.is_empty() && is_allowed).then_some(channel)
+        (!channel.is_empty()).then_some(channel)
     }
 
     fn chosen_tickets(&self) -> impl Iterator<Item = Ticket<'_>> {
@@ -86,8 +83,6 @@ pub struct Reseating {
     pub shared_channels: Vec<String>,
     /// The price category of each old and new seat.
     pub categories: BTreeMap<u32, u32>,
-    /// The ticket types that new seats can have. `None` if they keep any type, as from cluster version 4 on.
-    pub accepted_types: Option<BTreeSet<String>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -101,8 +96,6 @@ pub enum DateRefusal {
     SeatTaken(EventId),
     /// The old and the new places differ in number or category, so the price would change.
     Unequal(EventId),
-    /// An old place has this ticket type, which is not among [`Reseating::accepted_types`].
-    TypeRemoved(EventId, String),
 }
 
 impl Purchase {
@@ -261,13 +254,6 @@ impl Reseating {
         };
         let new_seats = self.new_seats.clone().filter(|seats| seats.iter().all(can_be_taken));
         let seats = new_seats.ok_or(DateRefusal::SeatTaken(event))?;
-
-        let accepted = self.accepted_types.as_ref();
-        let is_removed =
-            |name: &&str| !name.is_empty() && accepted.is_some_and(|types| !types.contains(*name));
-        if let Some(name) = old.iter().map(|ticket| ticket.place.ticket_type).find(is_removed) {
-            return Err(DateRefusal::TypeRemoved(event, name.to_owned()));
-        }
 
         // A new seat keeps the price of an old one that has the same category and ticket type. A seat that is taken
         // again replaces itself, so that it keeps its type and its holder.

@@ -155,7 +155,7 @@ impl History<'_> {
             cases.push(DoorCase::new(event, list.clone(), server.servers.now_ms(), shown, answer));
         };
 
-        // Whether a card follows its ticket depends on the cluster version. The purchase matrix checks that.
+        // The purchase matrix checks that a card follows a ticket whose code has changed.
         for (ticket, card) in order.tickets.iter().zip(&order.cards) {
             let answer = scan(json!({"code": card, "eventId": self.dates[order.date].id})).await;
             record(json!({"code": card}), &answer);
@@ -210,9 +210,7 @@ impl History<'_> {
             expected.sort_unstable();
             assert_eq!(seen, expected, "the door list");
 
-            // One of the faults is an upgrade, during which a server without this field may answer.
-            let has_ended = self.theatre.servers.lag_max().is_zero();
-            let orders = self.orders.iter().filter(|order| has_ended && order.date == at);
+            let orders = self.orders.iter().filter(|order| order.date == at);
             for ticket in orders.flat_map(|order| &order.tickets) {
                 let is_ended =
                     items(list.at("/ended")).iter().any(|row| row["ticketId"] == ticket.id);

@@ -7,9 +7,12 @@ use axum::http::header;
 use rowlock_client::subject;
 use rowlock_client::types::{BookingId, EventId, ShardId};
 use rowlock_client::user_lists::{LISTINGS_MAX, Listing, listings};
+use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
+use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, cash, until, visa};
+use crate::money::old_records;
 use crate::orders::guests::link_to;
 use crate::shop::pages::{Browser, location, sign_up};
 use crate::support::guests::{holds, pays, settle};
@@ -190,18 +193,16 @@ async fn event_can_require_accounts_or_confirmed_addresses() {
 }
 
 #[tokio::test]
-async fn version_1_replaces_codes_and_its_purchases_count_after_the_upgrade() {
-    let server = Server::at_version_1();
-    let event = server.event_with(&server.venue().await, json!({"maxSeatsPerUser": 2})).await;
-    let (seats, limits) = (server.seats(&event).await, format!("/events/{event}/limits"));
-    http!(server, "organiser" PUT limits {"accountsOnly": false} => 200);
-    http!(server, "organiser" PUT limits {"accountsOnly": true, "maxHeldPlaces": 1} => 409 "upgrade-not-finalized");
-    let held = holds(&server, &event, &[&seats[0], &seats[1]], "typo@example.org", "").await;
-    let paid = pays(&server, &held).await;
-    http!(server, "organiser" PUT "/bookings/{held}/buyer" {"email": BEA});
-    check!(redeem(&server, paid.text_at("/tickets/0/code")).await => 409 "ticket-replaced");
-    server.cluster.finalize().await;
-    check!(holds(&server, &event, &[&seats[2]], BEA, "").await => 409 "limit-exceeded");
+async fn purchase_that_version_1_stored_counts_towards_the_limit_of_its_address() {
+    let cluster = Cluster::at_version(ClusterVersion::V1);
+    let event = old_records::publish_event(&cluster, json!({"maxSeatsPerUser": 2})).await;
+    let order = old_records::sell_online(&cluster, event, &[0, 1]).await;
+    let buyer = cluster.booking_now(order).await.extras.buyer.unwrap();
+    cluster.finalize().await;
+
+    let (server, event) = (Server::resumed(cluster, ""), event.to_string());
+    let seats = server.seats(&event).await;
+    check!(holds(&server, &event, &[&seats[2]], &buyer.email, "").await => 409 "limit-exceeded");
 }
 
 #[tokio::test]

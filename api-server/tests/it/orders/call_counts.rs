@@ -1,4 +1,4 @@
-//! A purchase of one date needs no more queries and commands than in release 0.2.0, which knew no purchases.
+//! A purchase of one date pays nothing for the support of several dates: its queries and commands stay within limits.
 //!
 //! The counts are those of one request without an `Idempotency-Key`, on a server whose caches have the event. The calls
 //! that write emails are left out.
@@ -31,8 +31,7 @@ enum Operation {
     Reversal,
 }
 
-/// The calls of release 0.2.0 for an order of two seats, as its source code shows them. A guest's request begins with the
-/// read that checks their link.
+/// The most calls for an order of two seats. A guest's request begins with the read that checks their link.
 const LIMITS: [(Operation, usize); 15] = [
     // The hold, and its buyer.
     (Hold, 2),
@@ -42,9 +41,9 @@ const LIMITS: [(Operation, usize); 15] = [
     (Reading, 2),
     // The order, and the admission.
     (Admission, 2),
-    // The order, the email budget, two searches for linked orders, the buyer and the cluster version; four calls to list
+    // The order, the email budget, two searches for linked orders, and the buyer; four calls to list
     // the order for the new address, and two to look for the old one's list; the visits and the event for the response.
-    (Correction, 14),
+    (Correction, 13),
     // The link, two reads of the order, two transfers and the order again; the visits and the event for the response.
     (NewCodes, 8),
     // The order, the refund, its note and its settlement; the ledger for the response.
@@ -55,9 +54,9 @@ const LIMITS: [(Operation, usize); 15] = [
     (DeskPayout, 3),
     // The order and the exchange; the event and the ledger for the response.
     (Exchange, 4),
-    // The link, the order, the event, the rule for transfers twice, a search for an account, the cluster version, and a
-    // search for a friend from before version 3; then adding the friend, indexing them, and the transfer.
-    (Transfer, 11),
+    // The link, the order, the event, the rule for transfers twice, a search for an account, and a search for a
+    // friend that was stored without a kind; then adding the friend, indexing them, and the transfer.
+    (Transfer, 10),
     // The link, and the order.
     (Export, 2),
     // The link, the order, two searches for linked orders, the queued emails, the buyer, and two calls to look for the
@@ -163,7 +162,7 @@ async fn calls_of(operation: Operation) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn purchase_of_one_date_needs_no_more_calls_than_in_release_0_2_0() {
+async fn purchase_of_one_date_stays_within_its_limits_of_calls() {
     let mut report = Vec::new();
     let mut wrong = Vec::new();
     for (operation, limit) in LIMITS {

@@ -8,11 +8,9 @@ use rowlock_client::CLUSTER;
 use rowlock_client::combined::OrderShare;
 use rowlock_client::key::request_key;
 use rowlock_client::types::{BookingId, BookingState};
-use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
-use crate::cluster::Cluster;
 use crate::crash_points::CrashPoint;
 use crate::harness::{Reply, Server, cash, until, visa};
 use crate::support::guests;
@@ -285,9 +283,6 @@ async fn holds_of_another_buyer_seller_or_currency_are_refused() {
     http!(server, "alice" POST path {..visa(320), "withBookingIds": vec![bobs; 32]} => 422 "invalid");
     http!(server, "alice" POST path {..visa(160), "withBookingIds": [cart.holds[1]]} => 422 "amount-mismatch", .totalMinor == 32_000);
     assert_eq!(server.cluster.booking_now(cart.id(0)).await.attempt, 0);
-
-    let old = Cart::on(Server::of_cluster(&Cluster::at_version(ClusterVersion::V2), |_| {})).await;
-    check!(old.pay("pm_card_visa", "k").await => 409 "upgrade-not-finalized");
 }
 
 #[tokio::test]

@@ -1,10 +1,8 @@
 //! Who holds a ticket when one person has several roles, or an order has several addresses.
 
-use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
 use super::buyers::{redeem, sell, until_email, verified_account, verify};
-use crate::cluster::Cluster;
 use crate::harness::{Reply, Server};
 use crate::shop::pages::{Browser, location};
 use crate::support::guests::{holds, pays, settle};
@@ -161,18 +159,16 @@ async fn recall_to_an_account_reaches_all_dates() {
 
 #[tokio::test]
 async fn another_address_than_the_accounts_replaces_the_codes() {
-    for version in [ClusterVersion::V1, ClusterVersion::V3, ClusterVersion::NEWEST] {
-        let server = Server::resumed(Cluster::at_version(version), "");
-        server.add_user("alice").await;
-        let paid = server.buy(&server.event().await, "alice").await;
-        let link = emailed_link(&server, ALICE).await;
+    let server = Server::new();
+    server.add_user("alice").await;
+    let paid = server.buy(&server.event().await, "alice").await;
+    let link = emailed_link(&server, ALICE).await;
 
-        let corrected = http!(server, "alice" PUT "/bookings/{paid}/buyer" {"email": RIGHT} => 200);
+    let corrected = http!(server, "alice" PUT "/bookings/{paid}/buyer" {"email": RIGHT} => 200);
 
-        check!(redeem(&server, paid.text_at("/tickets/0/code")).await => 409 "ticket-replaced");
-        http!(server, anyone GET "/ticket-links/{link}" => lacks paid.text_at("/tickets/0/code"));
-        check!(redeem(&server, corrected.text_at("/tickets/0/code")).await => 200);
-    }
+    check!(redeem(&server, paid.text_at("/tickets/0/code")).await => 409 "ticket-replaced");
+    http!(server, anyone GET "/ticket-links/{link}" => lacks paid.text_at("/tickets/0/code"));
+    check!(redeem(&server, corrected.text_at("/tickets/0/code")).await => 200);
 }
 
 #[tokio::test]

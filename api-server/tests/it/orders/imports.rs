@@ -14,14 +14,14 @@ struct Takeover {
 }
 
 impl Takeover {
-    async fn on(server: Server) -> Self {
-        let server = server.without_search();
+    async fn new() -> Self {
+        let server = Server::new().without_search();
         let (event, _) = server.event_with_floor().await;
         Self { server, event }
     }
 
     async fn imported() -> Self {
-        let it = Self::on(Server::new()).await;
+        let it = Self::new().await;
         assert_eq!(counts(&it.send("", SOLD).await), [3, 0, 0]);
         it
     }
@@ -81,7 +81,7 @@ fn problems(reply: &Reply) -> Vec<String> {
 
 #[tokio::test]
 async fn dry_run_names_every_problem_and_a_file_with_one_imports_nothing() {
-    let it = Takeover::on(Server::new()).await;
+    let it = Takeover::new().await;
     let seat = &it.server.seats(&it.event).await[0];
     http!(it.server, "alice" POST "/bookings" {"eventId": it.event, "seatIds": [seat]} => 201);
     let before = it.changes().await;
@@ -111,7 +111,7 @@ async fn dry_run_names_every_problem_and_a_file_with_one_imports_nothing() {
 
 #[tokio::test]
 async fn interrupted_import_continues_and_a_repeat_changes_nothing() {
-    let it = Takeover::on(Server::new()).await;
+    let it = Takeover::new().await;
     assert_eq!(counts(&it.send("limit=1", SOLD).await), [1, 0, 2]);
     assert_eq!(counts(&it.send("", SOLD).await), [2, 1, 0]);
     let before = it.changes().await;
@@ -134,7 +134,7 @@ async fn interrupted_import_continues_and_a_repeat_changes_nothing() {
 
 #[tokio::test]
 async fn two_imports_at_once_sell_each_place_once() {
-    let it = Takeover::on(Server::new()).await;
+    let it = Takeover::new().await;
     let (first, second) = tokio::join!(it.send("", SOLD), it.send("", SOLD));
     assert_eq!(counts(&first)[0] + counts(&second)[0], 3);
     check!(it.get("/events/{event}/admissions").await => .sold == 5);
@@ -142,7 +142,7 @@ async fn two_imports_at_once_sell_each_place_once() {
 
 #[tokio::test]
 async fn rights_are_checked_before_the_file_is_read() {
-    let it = Takeover::on(Server::new()).await;
+    let it = Takeover::new().await;
     let garbage = b"\x00\xff\"";
     check!(it.send_as("alice", "columns=nonsense", garbage).await => 403 "not-allowed");
     check!(it.send_as("door", "columns=nonsense", garbage).await => 403 "not-allowed");
@@ -151,7 +151,7 @@ async fn rights_are_checked_before_the_file_is_read() {
 
 #[tokio::test]
 async fn encoding_is_that_of_the_query_or_else_the_charset() {
-    let it = Takeover::on(Server::new()).await;
+    let it = Takeover::new().await;
     let path = format!("/events/{}/bookings/import", it.event);
     let file: &[u8] = b"Order,Area,Price,Barcode,Name\r\n17,Pit,12.50,X1,Ann B\xe4r\r\n";
 
@@ -167,7 +167,7 @@ async fn encoding_is_that_of_the_query_or_else_the_charset() {
 
 #[tokio::test]
 async fn columns_are_mapped_by_hand() {
-    let it = Takeover::on(Server::new()).await;
+    let it = Takeover::new().await;
     let file = "Foo;Bar;Baz;Qux\n17;Pit;12,50;X1\n";
     check!(it.send("", file).await => 422 "invalid", .headers == ["Foo", "Bar", "Baz", "Qux"]);
     let mapped = it.send("columns=order=Foo,area=Bar,price=Baz,barcode=%234", file).await;
@@ -175,16 +175,8 @@ async fn columns_are_mapped_by_hand() {
 }
 
 #[tokio::test]
-async fn import_waits_for_the_upgrade_to_be_finalised() {
-    let it = Takeover::on(Server::at_version_1()).await;
-    check!(it.send("dryRun=true", SOLD).await => 409 "upgrade-not-finalized");
-    it.server.cluster.finalize().await;
-    assert_eq!(counts(&it.send("", SOLD).await), [3, 0, 0]);
-}
-
-#[tokio::test]
 async fn import_causes_no_message_or_receipt_and_is_reported_apart() {
-    let it = Takeover::on(Server::new()).await;
+    let it = Takeover::new().await;
     it.post("/shifts", json!({"currency": "USD", "cashFloat": 0})).await;
     it.send("", SOLD).await;
     it.server.send_emails().await;
@@ -293,7 +285,7 @@ async fn old_barcode_stays_when_the_buyer_gets_a_first_address() {
 
 #[tokio::test]
 async fn order_that_was_imported_without_its_first_name_does_not_differ() {
-    let it = Takeover::on(Server::new()).await;
+    let it = Takeover::new().await;
     let file = |first: &str, name: &str| {
         format!(
             "Order,Section,Row,Seat,Price,Barcode,Vorname,Name\n1,BALCONY,A,1,70,A,{first},{name}\n"

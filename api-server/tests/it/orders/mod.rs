@@ -19,4 +19,5 @@ pub(crate) mod moves;
 mod same_buyer;
 mod search;
 mod seat_history;
+mod stored_moves;
 mod user_bookings;

@@ -5,8 +5,7 @@ use std::sync::atomic::Ordering;
 use api_app::auth::orders;
 use serde_json::{Value, json};
 
-use super::moves::{WAYS, carry, hold, moved};
-use crate::cluster::Cluster;
+use super::moves::{carry, hold, moved};
 use crate::crash_points::CrashPoint;
 use crate::harness::{Reply, Server, cash};
 use crate::support::guests;
@@ -49,8 +48,8 @@ async fn code(server: &Server, order: &Reply) -> Value {
 
 #[tokio::test]
 async fn corrected_address_ends_the_links_and_codes_of_the_whole_chain() {
-    for ((version, carries), named) in WAYS.into_iter().flat_map(|it| [(it, 0), (it, 1), (it, 2)]) {
-        let server = Server::resumed(Cluster::at_version(version), "");
+    for (carries, named) in [false, true].into_iter().flat_map(|it| [(it, 0), (it, 1), (it, 2)]) {
+        let server = Server::new();
         let all = chain(&server, carries).await;
         let code = code(&server, &all[2]).await;
         http!(server, "organiser" PUT ("/bookings/{}/buyer", all[named]) {"email": RIGHT} => 200);
@@ -65,8 +64,8 @@ async fn corrected_address_ends_the_links_and_codes_of_the_whole_chain() {
 
 #[tokio::test]
 async fn deleted_buyer_leaves_the_whole_chain_and_a_new_one_reaches_it() {
-    for ((version, carries), named) in WAYS.into_iter().flat_map(|it| [(it, 0), (it, 2)]) {
-        let server = Server::resumed(Cluster::at_version(version), "");
+    for (carries, named) in [false, true].into_iter().flat_map(|it| [(it, 0), (it, 2)]) {
+        let server = Server::new();
         let all = chain(&server, carries).await;
         let token = token(&server, &all[named]).await;
         http!(server, bearer(&token) DELETE ("/bookings/{}/buyer", all[named]) => 204);

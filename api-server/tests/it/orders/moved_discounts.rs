@@ -1,14 +1,9 @@
 //! The discount of a promotion in a move: it counts once, and is never lost without a word.
 
-use std::sync::Arc;
-
-use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
 use super::moves::{self, refund};
-use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, changed};
-use crate::psp::Psp;
 
 /// Alice's order of two seats at 80.00, bought with the code `GIFT`.
 struct Discounted {
@@ -59,25 +54,22 @@ impl Discounted {
 
 #[tokio::test]
 async fn fixed_discount_stays_with_the_tickets_that_are_not_moved() {
-    for version in [ClusterVersion::V2, ClusterVersion::V3, ClusterVersion::V4] {
-        let psp = Psp::start().await.unwrap();
-        let server = Server::over(Cluster::at_version(version), Arc::new(psp.client(false)));
-        server.add_user("alice").await;
-        let it = Discounted::on(server, json!({"perBooking": 80})).await;
-        let new = it.hold_with_code(&[0]).await;
+    let (psp, server) = Server::with_stripe(false).await;
+    server.add_user("alice").await;
+    let it = Discounted::on(server, json!({"perBooking": 80})).await;
+    let new = it.hold_with_code(&[0]).await;
 
-        let one = json!({"places": [0], "carryPayment": version >= ClusterVersion::V3});
-        let dry_run = changed(one.clone(), &json!({"dryRun": true}));
-        check!(it.send_move(&it.order, &new, dry_run).await => 200, .newAmount == 80.0, .toRefund == 0.0);
-        check!(it.read(&new).await => .totalAmount == 0.0);
+    let one = json!({"places": [0]});
+    let dry_run = changed(one.clone(), &json!({"dryRun": true}));
+    check!(it.send_move(&it.order, &new, dry_run).await => 200, .newAmount == 80.0, .toRefund == 0.0);
+    check!(it.read(&new).await => .totalAmount == 0.0);
 
-        for _ in 0..2 {
-            check!(it.send_move(&it.order, &new, one.clone()).await
-                => 200, .newAmount == 80.0, .toPay == 0.0, .toPayOut == 0.0, .toRefund == 0.0);
-        }
-        check!(it.read(&new).await => .totalAmount == 80.0, .promotion == null);
-        assert_eq!(psp.account(&it.order.id()).refunded, 0);
+    for _ in 0..2 {
+        check!(it.send_move(&it.order, &new, one.clone()).await
+            => 200, .newAmount == 80.0, .toPay == 0.0, .toPayOut == 0.0, .toRefund == 0.0);
     }
+    check!(it.read(&new).await => .totalAmount == 80.0, .promotion == null);
+    assert_eq!(psp.account(&it.order.id()).refunded, 0);
 }
 
 #[tokio::test]

@@ -12,27 +12,20 @@ use rowlock_client::key::request_key;
 use rowlock_client::moves::{Handover, MovePlan};
 use rowlock_client::refunds::BookingRefund;
 use rowlock_client::types::BookingState;
-use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
-use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, cash, changed};
 use crate::payments::provider_webhooks::tell;
 use crate::psp::Psp;
 use crate::shop::pages::Browser;
 use crate::support::guests;
 
-const V2: ClusterVersion = ClusterVersion::V2;
-const V3: ClusterVersion = ClusterVersion::V3;
 const LATER: Duration = Duration::from_secs(60);
-/// The versions and request fields with which a move can be made.
-pub(super) const WAYS: [(ClusterVersion, bool); 3] = [(V3, true), (V3, false), (V2, false)];
 
 /// Returns a server, and Alice's order of two seats at 80.00.
-async fn sold(version: ClusterVersion) -> (Psp, Server, Reply) {
-    let psp = Psp::start().await.unwrap();
-    let server = Server::over(Cluster::at_version(version), Arc::new(psp.client(false)));
+async fn sold() -> (Psp, Server, Reply) {
+    let (psp, server) = Server::with_stripe(false).await;
     server.add_user("alice").await;
     let order = server.buy(&server.event().await, "alice").await;
     (psp, server, order)
@@ -74,7 +67,7 @@ pub(crate) async fn refund(server: &Server, order: &Reply) -> Reply {
 
 #[tokio::test]
 async fn order_that_is_read_during_an_outage_never_lacks_its_move() {
-    let (_psp, server, old) = sold(V3).await;
+    let (_psp, server, old) = sold().await;
     let new = moved(&server, &old, true).await;
     for calls in 0..30 {
         server.cluster.faults.calls_left.store(calls, Ordering::SeqCst);
@@ -87,30 +80,36 @@ async fn order_that_is_read_during_an_outage_never_lacks_its_move() {
     panic!("the order was never read");
 }
 
+/// Checks that a chargeback of the 160.00 that `old` has cost counts against `new`, to which it was moved.
+pub(super) async fn check_chargeback_reaches(server: &Server, old: &Reply, new: &Reply) {
+    let back =
+        |amount| json!({"reference": "c", "amount": amount, "reason": "r", "voidTickets": true});
+    let path = format!("/bookings/{old}/chargebacks");
+    check!(server.post(&path, "organiser", back(161)).await => 422 "chargeback-too-much");
+    for _ in 0..2 {
+        check!(server.post(&path, "organiser", back(160)).await => 200);
+    }
+    check!(server.post(&path, "organiser", back(100)).await => 422 "idempotency-key-reused");
+    http!(server, "organiser" POST path {..back(1), "reference": "d"} => 422 "chargeback-too-much");
+    http!(server, "organiser" GET "/bookings/{new}"
+        => .chargebacks[*].amount == [160.0], .tickets[*].status == ["VOID", "VOID"]);
+    check!(refund(server, new).await => .refunds[*].amount == [0.0]);
+    http!(server, "organiser" POST "{path}/c/reverse" => 200);
+    http!(server, "organiser" GET "/bookings/{new}" => .refunds[*].amount == [0.0, 160.0]);
+}
+
 #[tokio::test]
 async fn chargeback_after_a_move_reaches_the_new_tickets() {
-    for (version, carries) in WAYS.into_iter().rev() {
-        let (_psp, server, old) = sold(version).await;
+    for carries in [false, true] {
+        let (_psp, server, old) = sold().await;
         let new = moved(&server, &moved(&server, &old, carries).await, carries).await;
-        let back = |amount| json!({"reference": "c", "amount": amount, "reason": "r", "voidTickets": true});
-        let path = format!("/bookings/{old}/chargebacks");
-        check!(server.post(&path, "organiser", back(161)).await => 422 "chargeback-too-much");
-        for _ in 0..2 {
-            check!(server.post(&path, "organiser", back(160)).await => 200);
-        }
-        check!(server.post(&path, "organiser", back(100)).await => 422 "idempotency-key-reused");
-        http!(server, "organiser" POST path {..back(1), "reference": "d"} => 422 "chargeback-too-much");
-        http!(server, "organiser" GET "/bookings/{new}"
-            => .chargebacks[*].amount == [160.0], .tickets[*].status == ["VOID", "VOID"]);
-        check!(refund(&server, &new).await => .refunds[*].amount == [0.0]);
-        http!(server, "organiser" POST "{path}/c/reverse" => 200);
-        http!(server, "organiser" GET "/bookings/{new}" => .refunds[*].amount == [0.0, 160.0]);
+        check_chargeback_reaches(&server, &old, &new).await;
     }
 }
 
 #[tokio::test]
 async fn dispute_of_a_shared_charge_is_spread_over_its_orders() {
-    let (psp, server, old) = sold(V3).await;
+    let (psp, server, old) = sold().await;
     let new = carry(&server, &old, &[3], json!({"places": [1], "tender": "cash"})).await;
     for (status, is_won) in [("needs_response", false), ("under_review", false), ("won", true)] {
         psp.dispute("dp_1", "pi_0", 16_000, status);
@@ -129,7 +128,7 @@ async fn dispute_of_a_shared_charge_is_spread_over_its_orders() {
 #[tokio::test]
 async fn chargeback_after_a_payout_at_the_desk_is_recorded_in_full() {
     for carries in [false, true] {
-        let (_psp, server, old) = sold(V3).await;
+        let (_psp, server, old) = sold().await;
         let new = hold(&server, &[0]).await;
         http!(server, "organiser" POST "/bookings/{old}/move" {..body(&new, carries), "tender": "cash"} => .toPayOut == 80.0);
         http!(server, "organiser" POST "/bookings/{old}/chargebacks" {"reference": "c", "amount": 160, "reason": "r"}
@@ -140,25 +139,23 @@ async fn chargeback_after_a_payout_at_the_desk_is_recorded_in_full() {
 
 #[tokio::test]
 async fn moved_order_reaches_the_account_that_named_a_postal_address() {
-    for (version, carries) in WAYS.into_iter().rev() {
-        let (_psp, server, old) = sold(version).await;
+    for carries in [false, true] {
+        let (_psp, server, old) = sold().await;
         http!(server, "alice" PUT "/bookings/{old}/buyer" {"name": "Alice A", "address": "1 High St"} => 200);
         let new = moved(&server, &old, carries).await;
         http!(server, "organiser" POST "/bookings/{new}/resend" => success);
-        // A program that moves without the payment may print the tickets, as it always could.
+        // A program that moves without the payment may print the tickets.
         let seen = http!(server, "organiser" GET "/bookings/{new}");
         assert_eq!(seen.json["tickets"][0]["code"].is_string(), !carries);
-        if version == V3 {
-            http!(server, "alice" GET "/bookings/{new}" => 200, .tickets[0].code is "string", .buyer.address == "1 High St");
-            http!(server, "organiser" PUT "/bookings/{new}/buyer" {"email": "eve@example.org"} => 403 "not-allowed");
-        }
+        http!(server, "alice" GET "/bookings/{new}" => 200, .tickets[0].code is "string", .buyer.address == "1 High St");
+        http!(server, "organiser" PUT "/bookings/{new}/buyer" {"email": "eve@example.org"} => 403 "not-allowed");
     }
 }
 
 #[tokio::test]
 async fn move_onto_a_hold_of_another_buyer_is_refused() {
-    for (version, carries) in WAYS.into_iter().rev() {
-        let (_psp, server, old) = sold(version).await;
+    for carries in [false, true] {
+        let (_psp, server, old) = sold().await;
         let new = hold(&server, &[0, 1]).await;
         for (email, status) in [("eve@example.org", 422), ("alice@example.com", 200)] {
             http!(server, "organiser" PUT "/bookings/{new}/buyer" {"email": email} => 200);
@@ -170,8 +167,8 @@ async fn move_onto_a_hold_of_another_buyer_is_refused() {
 
 #[tokio::test]
 async fn pages_and_door_name_the_new_date_and_no_refund() {
-    for (version, carries) in WAYS.into_iter().rev() {
-        let (_psp, server, _) = sold(version).await;
+    for carries in [false, true] {
+        let (_psp, server, _) = sold().await;
         let event = server.event().await;
         let seats = server.seats(&event).await;
         let old =
@@ -199,7 +196,7 @@ async fn pages_and_door_name_the_new_date_and_no_refund() {
 
 #[tokio::test]
 async fn link_that_new_codes_ended_stays_ended_after_a_second_move() {
-    let (_psp, server, _) = sold(V3).await;
+    let (_psp, server, _) = sold().await;
     let event = server.event().await;
     let seats = server.seats(&event).await;
     let old = guests::holds(&server, &event, &[&seats[0], &seats[1]], "bea@example.org", "").await;
@@ -215,7 +212,7 @@ async fn link_that_new_codes_ended_stays_ended_after_a_second_move() {
 
 #[tokio::test]
 async fn p6_refunds_of_a_shared_charge_all_go_to_the_first_card() {
-    let (psp, server, old) = sold(V3).await;
+    let (psp, server, old) = sold().await;
     let between = carry(&server, &old, &[0], json!({"places": [1]})).await;
     let new = carry(&server, &between, &[3], json!({"tender": "cash"})).await;
     http!(server, "alice" GET "/bookings/{old}" => .movedTo[0].bookingId == between.id(), .movedTo[0].carried == 80.0,
@@ -232,7 +229,7 @@ async fn p6_refunds_of_a_shared_charge_all_go_to_the_first_card() {
 
 #[tokio::test]
 async fn p6_surplus_and_cancellation_of_the_new_date_go_to_the_first_card() {
-    let (psp, server, old) = sold(V3).await;
+    let (psp, server, old) = sold().await;
     let new = carry(&server, &old, &[0], json!({})).await;
     http!(server, "alice" GET "/bookings/{old}" => .refunds[*].kind == ["MOVE", "MOVE_SURPLUS"]);
     assert_eq!(psp.account(&old.id()).refunded, 8_000);
@@ -244,7 +241,7 @@ async fn p6_surplus_and_cancellation_of_the_new_date_go_to_the_first_card() {
 #[tokio::test]
 async fn p6_refund_of_a_shared_charge_in_the_dashboard_is_deducted_once() {
     for (manual, first) in [(3_000, 0), (3_000, 1), (8_000, 1), (11_000, 0), (16_000, 1)] {
-        let (psp, server, old) = sold(V3).await;
+        let (psp, server, old) = sold().await;
         let orders = [&old, &carry(&server, &old, &[0], json!({"places": [1]})).await];
         psp.refund_manually("pi_0", manual);
         for (at, refunded) in [(first, manual.max(8_000)), (1 - first, 16_000)] {
@@ -256,7 +253,7 @@ async fn p6_refund_of_a_shared_charge_in_the_dashboard_is_deducted_once() {
 
 #[tokio::test]
 async fn p6_shares_that_are_refunded_at_once_deduct_a_dashboard_refund_once() {
-    let (psp, server, old) = sold(V3).await;
+    let (psp, server, old) = sold().await;
     let new = carry(&server, &old, &[0], json!({"places": [1]})).await;
     psp.refund_manually("pi_0", 8_000);
 
@@ -279,7 +276,7 @@ async fn p6_shares_that_are_refunded_at_once_deduct_a_dashboard_refund_once() {
 
 #[tokio::test]
 async fn goodwill_survives_a_move_with_its_payment() {
-    let (psp, server, old) = sold(ClusterVersion::V4).await;
+    let (psp, server, old) = sold().await;
     http!(server, "organiser" POST "/bookings/{old}/refund" {"amount": 15, "reason": "noise"} => 200);
     let new = hold(&server, &[0, 1]).await;
 
@@ -297,7 +294,7 @@ async fn goodwill_survives_a_move_with_its_payment() {
 #[tokio::test]
 async fn goodwill_is_kept_once_by_tickets_that_move_one_by_one() {
     for goodwill in [15, 100, 160] {
-        let (psp, server, old) = sold(ClusterVersion::V4).await;
+        let (psp, server, old) = sold().await;
         http!(server, "organiser" POST "/bookings/{old}/refund" {"amount": goodwill, "reason": "noise"} => 200);
 
         // Without a tender, a move is refused unless it costs nothing.
@@ -311,7 +308,7 @@ async fn goodwill_is_kept_once_by_tickets_that_move_one_by_one() {
 
 #[tokio::test]
 async fn dispute_of_the_whole_charge_after_a_refunded_surplus_takes_the_rest() {
-    let (psp, server, old) = sold(V3).await;
+    let (psp, server, old) = sold().await;
     let new = carry(&server, &old, &[0], json!({})).await;
     for (status, is_won) in
         [("needs_response", false), ("under_review", false), ("won", true), ("won", true)]
@@ -327,7 +324,7 @@ async fn dispute_of_the_whole_charge_after_a_refunded_surplus_takes_the_rest() {
 
 #[tokio::test]
 async fn chargeback_above_the_rest_of_a_payment_names_the_rest() {
-    let (_psp, server, old) = sold(V3).await;
+    let (_psp, server, old) = sold().await;
     for order in [&old, &carry(&server, &old, &[0], json!({})).await] {
         http!(server, "organiser" POST "/bookings/{order}/chargebacks" {"reference": "c", "amount": 160, "reason": "r"}
             => 422 "chargeback-too-much", .detail has "80.00 USD", .disputable == 80.0);
@@ -348,28 +345,25 @@ async fn desk_sale_keeps_its_tender_and_counts_once() {
 }
 
 #[tokio::test]
-async fn payment_is_not_carried_before_version_3_or_with_a_separate_refund() {
-    let (_psp, server, old) = sold(V2).await;
+async fn payment_is_not_carried_with_a_separate_refund() {
+    let (_psp, server, old) = sold().await;
     let body = body(&hold(&server, &[0, 1]).await, true);
-    http!(server, "organiser" POST "/bookings/{old}/move" {..body.clone(), "dryRun": true} => 409 "upgrade-not-finalized");
     http!(server, "organiser" POST "/bookings/{old}/move" {..body, "refundSeparately": true} => 422 "invalid");
 }
 
 #[tokio::test]
 async fn reason_that_imitates_a_move_links_no_order() {
-    for version in [V3, V2] {
-        let (_psp, server, old) = sold(version).await;
-        let (other, sale) = (hold(&server, &[0]).await, cash(80));
-        http!(server, "organiser" POST "/bookings/{other}/confirm-direct" with sale => 200);
-        let reason = format!("Moved to Friday, {}", other.text_at("/bookingReference"));
-        http!(server, "organiser" POST "/bookings/{old}/refund" {"places": [0], "reason": reason} => .movedTo == null);
-        http!(server, "organiser" POST "/bookings/{old}/move" {"toBookingId": other.id()} => 409 "booking-state-conflict");
-    }
+    let (_psp, server, old) = sold().await;
+    let (other, sale) = (hold(&server, &[0]).await, cash(80));
+    http!(server, "organiser" POST "/bookings/{other}/confirm-direct" with sale => 200);
+    let reason = format!("Moved to Friday, {}", other.text_at("/bookingReference"));
+    http!(server, "organiser" POST "/bookings/{old}/refund" {"places": [0], "reason": reason} => .movedTo == null);
+    http!(server, "organiser" POST "/bookings/{old}/move" {"toBookingId": other.id()} => 409 "booking-state-conflict");
 }
 
 #[tokio::test]
 async fn p4_move_that_stops_at_any_call_is_finished_by_another_server() {
-    let (_psp, server, _) = sold(V3).await;
+    let (_psp, server, _) = sold().await;
     let (other, mut ends) = (server.sibling(), std::collections::BTreeSet::new());
     let mut turn = 0;
     for _ in 0..400 {
@@ -409,24 +403,9 @@ async fn p4_move_that_stops_at_any_call_is_finished_by_another_server() {
 }
 
 #[tokio::test]
-async fn orders_of_stored_moves_go_to_their_owner_after_the_upgrade() {
-    let (_psp, server, old) = sold(V2).await;
-    let new = moved(&server, &moved(&server, &old, false).await, false).await;
-    let given_away = moved(&server, &server.buy(&server.event().await, "alice").await, false).await;
-    http!(server, "organiser" PUT "/bookings/{given_away}/buyer" {"email": "bea@example.org"} => 200);
-    let before = http!(server, "organiser" GET "/bookings/{new}");
-    http!(server, "alice" GET "/bookings/{new}" => 404);
-    server.cluster.finalize().await;
-    repair::run(server.app.clone(), CancellationToken::new()).await;
-    http!(server, "alice" GET "/bookings/{new}" => 200, .tickets == before.at("/tickets"), .receipts == before.at("/receipts"));
-    http!(server, "alice" GET "/bookings/{given_away}" => 404);
-    check!(refund(&server, &new).await => .refunds[*].paidBy == ["DESK"]);
-}
-
-#[tokio::test]
 async fn p6_move_of_which_one_half_is_lost_is_completed_or_refunded() {
     for is_old_lost in [true, false] {
-        let (psp, server, old) = sold(V3).await;
+        let (psp, server, old) = sold().await;
         let [from, to] = [&old, &hold(&server, &[0, 1]).await].map(|it| it.id().parse().unwrap());
         let mut plan = MovePlan::new(from, to, 1, CLUSTER);
         (plan.value, plan.carried) = (16_000, 16_000);

@@ -1,16 +1,13 @@
 //! Which bookings of a purchase have one buyer, and which of them a secret link may erase.
 
 use api_app::auth::orders;
-use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
 use super::moves::{carry, hold};
-use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, cash, visa};
 use crate::support::guests;
 
 const BEA: &str = "bea@example.org";
-const VERSIONS: [ClusterVersion; 2] = [ClusterVersion::V3, ClusterVersion::V4];
 
 async fn desk_hold(server: &Server, buyer: Value) -> Reply {
     let held = hold(server, &[0]).await;
@@ -42,8 +39,8 @@ async fn codes(server: &Server, dates: &[Reply]) -> Vec<String> {
 
 #[tokio::test]
 async fn address_reaches_desk_dates_with_different_names() {
-    for (version, named) in (0..3).flat_map(|named| VERSIONS.map(|it| (it, named))) {
-        let server = &Server::resumed(Cluster::at_version(version), "");
+    for named in 0..3 {
+        let server = &Server::new();
         let dates = paid_together_at_desk(server).await;
 
         http!(server, "organiser" PUT ("/bookings/{}/buyer", dates[named]) {"name": "Bea Berg", "email": BEA} => 200);
@@ -119,11 +116,8 @@ async fn erase_by_link(server: &Server, order: &Reply) {
 
 #[tokio::test]
 async fn link_of_a_date_that_was_moved_after_new_codes_erases_the_whole_purchase() {
-    let cases = [(1, false), (1, true), (3, false), (3, true)];
-    for (version, (count, renews_again)) in
-        cases.iter().flat_map(|&case| VERSIONS.map(|it| (it, case)))
-    {
-        let server = &Server::resumed(Cluster::at_version(version), "");
+    for (count, renews_again) in [(1, false), (1, true), (3, false), (3, true)] {
+        let server = &Server::new();
         let dates = bought(server, count).await;
         renew_codes(server, &dates[0]).await;
         let moved = carry(server, &dates[0], &[0], json!({"places": [0]})).await;
@@ -144,7 +138,7 @@ async fn link_of_a_moved_date_that_new_codes_have_missed_erases_no_other_tickets
     let server = &Server::new();
     let old = bought(server, 1).await.remove(0);
     let moved = carry(server, &old, &[0], json!({"places": [1]})).await;
-    // As in earlier releases, which renewed one booking.
+    // Stored data has purchases in which only one booking got new codes.
     server.cluster.renew_first_code(&old.id()).await;
 
     erase_by_link(server, &moved).await;

@@ -7,6 +7,7 @@ use serde_json::json;
 use super::{account, email_with, word_after};
 use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, cash};
+use crate::money::old_records;
 use crate::shop::pages::{Browser, field, location};
 use crate::support::door_links::House;
 use crate::support::guests::{holds, pays, settle};
@@ -120,48 +121,44 @@ async fn new_codes_of_another_holder_leave_the_buyers_link() {
 }
 
 #[tokio::test]
-async fn before_version_3_links_stay_and_friends_get_tickets() {
-    let server = Server::resumed(Cluster::at_version(ClusterVersion::V2), "");
-    let order = Order::new(&server).await;
-    let path = order.path();
-    http!(server, bearer(order.token) POST "{path}/new-codes" => 200, .orderToken == order.token);
-    check!(scan(&server, order.first_code(0)).await => 409 "ticket-replaced", .reason == null, lacks "passed on");
-    check!(order.send(0, BEN).await => 200);
-    code_behind(&server, &emailed_link(&server, BEN).await).await;
-    http!(server, "organiser" PUT "{path}/buyer" {"email": RIGHT, "recallTickets": true} => 409 "upgrade-not-finalized");
-    http!(server, bearer(order.token) GET path => .tickets[0].sentTo == BEN);
-    check!(order.take_back(0).await => 200);
+async fn code_whose_replacement_was_stored_without_a_cause_is_refused_without_a_reason() {
+    let cluster = Cluster::at_version(ClusterVersion::V2);
+    let event = old_records::publish_event(&cluster, json!({})).await;
+    let order = old_records::sell_online(&cluster, event, &[0]).await;
+    cluster.renew_first_code(&order.to_string()).await;
+    cluster.finalize().await;
+
+    let server = Server::resumed(cluster, "");
+    let read = http!(server, "alice" GET "/bookings/{order}" => 200);
+    http!(server, "door" POST "/tickets/redeem" {"ticketId": read.at("/tickets/0/ticketId"), "ticketVersion": 0, "door": "North"}
+        => 409 "ticket-replaced", .reason == null, lacks "passed on");
 }
 
 #[tokio::test]
-async fn guests_and_friends_have_their_kind_under_every_version() {
-    for version in [ClusterVersion::V1, ClusterVersion::V2, ClusterVersion::V3] {
-        let server = Server::resumed(Cluster::at_version(version), "");
-        let (order, inventory) = (Order::new(&server).await, &server.app.inventory);
-        check!(order.send(0, BEN).await => 200);
-        settle(&server).await;
-        let sender = server.cluster.booking_now(order.paid.id().parse().unwrap()).await.user;
-        let friend = inventory.person(order.holder(0).await).await.unwrap().value;
-        assert_eq!(friend.kind, UserKind::Friend { sender, address: BEN.to_owned() });
-        assert_eq!(friend.entry.user.email.contains(BEN), version < ClusterVersion::V3);
-        let guest = inventory.guest(ANN).await.unwrap().unwrap();
-        assert_eq!(inventory.person(guest).await.unwrap().value.kind, UserKind::Guest);
-    }
+async fn guests_and_friends_have_their_kind() {
+    let server = Server::new();
+    let (order, inventory) = (Order::new(&server).await, &server.app.inventory);
+    check!(order.send(0, BEN).await => 200);
+    settle(&server).await;
+    let sender = server.cluster.booking_now(order.paid.id().parse().unwrap()).await.user;
+    let friend = inventory.person(order.holder(0).await).await.unwrap().value;
+    assert_eq!(friend.kind, UserKind::Friend { sender, address: BEN.to_owned() });
+    assert!(!friend.entry.user.email.contains(BEN));
+    let guest = inventory.guest(ANN).await.unwrap().unwrap();
+    assert_eq!(inventory.person(guest).await.unwrap().value.kind, UserKind::Guest);
 }
 
 #[tokio::test]
 async fn guests_order_gets_an_address_after_its_buyer_was_deleted() {
-    for version in [ClusterVersion::V3, ClusterVersion::V2] {
-        let server = Server::resumed(Cluster::at_version(version), "");
-        let order = Order::new(&server).await;
-        let path = order.path();
-        http!(server, bearer(order.token) DELETE "{path}/buyer" => 204);
-        http!(server, "organiser" PUT "{path}/buyer" {"email": RIGHT} => 200);
-        check!(scan(&server, order.first_code(0)).await => 409 "ticket-replaced");
-        let token = word_after(&email_with(&server, RIGHT, "/orders/").await, "/orders/");
-        let read = http!(server, bearer(token) GET path => 200);
-        check!(scan(&server, read.text_at("/tickets/0/code")).await => 200);
-    }
+    let server = Server::new();
+    let order = Order::new(&server).await;
+    let path = order.path();
+    http!(server, bearer(order.token) DELETE "{path}/buyer" => 204);
+    http!(server, "organiser" PUT "{path}/buyer" {"email": RIGHT} => 200);
+    check!(scan(&server, order.first_code(0)).await => 409 "ticket-replaced");
+    let token = word_after(&email_with(&server, RIGHT, "/orders/").await, "/orders/");
+    let read = http!(server, bearer(token) GET path => 200);
+    check!(scan(&server, read.text_at("/tickets/0/code")).await => 200);
 }
 
 #[tokio::test]

@@ -107,7 +107,7 @@ async fn card_admits_to_the_seat_that_its_owner_holds_that_night() {
     http!(server, "alice" POST "/tickets/{ticket}/take-back" => success);
     check!(alice.scan(&card, 2).await => 200, .ticketId == ticket);
 
-    // A released scanner would take an `oldBarcodeHash` for the ticket's first code.
+    // A scanner would take an `oldBarcodeHash` for the ticket's first code.
     let event = &season.events[2];
     check!(door_list(server, event).await => .tickets[0].cardHash == hash(&card, event), .tickets[0] omits "oldBarcodeHash");
 }
@@ -186,24 +186,20 @@ async fn door_list_says_that_the_order_of_a_card_is_under_review() {
 }
 
 #[tokio::test]
-async fn email_about_one_date_says_whether_the_card_admits_to_it() {
-    for (version, note) in [
-        (ClusterVersion::V3, "Show these tickets at the door instead of your season card."),
-        (ClusterVersion::V4, "You can also show your season card at the door."),
-    ] {
-        let server = &Server::of_cluster(&Cluster::at_version(version), |_| {});
-        let season = Season::open(server).await;
-        let alice = Subscriber::new(&season, &[0]).await;
-        let other = server.event().await;
+async fn email_about_one_date_says_that_the_card_admits_to_it() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let alice = Subscriber::new(&season, &[0]).await;
+    let other = server.event().await;
+    let note = "You can also show your season card at the door.";
 
-        alice.exchange(0, 2).await;
-        server.send_emails().await;
-        check!(text_of_email(server, "Your seats have changed").await => has note);
+    alice.exchange(0, 2).await;
+    server.send_emails().await;
+    check!(text_of_email(server, "Your seats have changed").await => has note);
 
-        alice.move_to(1, &other, 1).await;
-        server.send_emails().await;
-        check!(text_of_email(server, "Your tickets for the new date").await => has note);
-    }
+    alice.move_to(1, &other, 1).await;
+    server.send_emails().await;
+    check!(text_of_email(server, "Your tickets for the new date").await => has note);
 }
 
 #[tokio::test]
@@ -245,13 +241,17 @@ async fn no_earlier_card_admits_however_often_it_was_replaced() {
 
 #[tokio::test]
 async fn card_that_ended_under_version_3_does_not_come_back_after_the_upgrade() {
+    // Only an API server can write a season. Until the raise, this one needs only commands that version 3 has.
     let server = &Server::of_cluster(&Cluster::at_version(ClusterVersion::V3), |_| {});
     let season = Season::of_dates(server, 5).await;
     let alice = Subscriber::new(&season, &[0]).await;
     let (lost, other) = (alice.card().await, server.event().await);
     alice.exchange(0, 2).await;
     let sent_before = alice.send(1).await;
-    assert_eq!(alice.report_loss(2).await, [""; 0]);
+    // New codes were stored as transfers to the buyer, which ended her card and gave her no other.
+    for date in 2..5 {
+        server.cluster.renew_first_code(alice.booking(date)).await;
+    }
 
     server.cluster.finalize().await;
     alice.exchange(0, 1).await;
@@ -268,6 +268,9 @@ async fn card_that_ended_under_version_3_does_not_come_back_after_the_upgrade() 
     }
     check!(alice.scan_at(&lost, &other).await => 404 "ticket-not-found");
     check!(alice.view().await => .cards len 0);
+    server.send_emails().await;
+    check!(text_of_email(server, "Your tickets for the new date").await
+        => has "Show these tickets at the door instead of your season card.");
 
     let new = alice.report_loss(0).await.remove(0);
     for event in season.events[..4].iter().chain([&other]) {

@@ -1,6 +1,5 @@
 //! Refunds of one date, while the other dates of its payment record parts of a chargeback.
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use api_app::money::payment::refunds::pay_owed;
@@ -9,13 +8,11 @@ use rowlock_client::key::request_key;
 use rowlock_client::ledger::ChargebackShift;
 use rowlock_client::refunds::BookingRefund;
 use rowlock_client::types::{Booking, BookingId};
-use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
-use crate::cluster::Cluster;
 use crate::harness::{Server, cash};
 use crate::psp::Psp;
-use crate::support::seasons::{DAY_MS, Season};
+use crate::support::seasons::Season;
 
 /// Alice's season ticket of three dates at 100.00 each. Her bank has taken back 60.00, which is 20.00 of each.
 struct Disputed {
@@ -25,9 +22,8 @@ struct Disputed {
 }
 
 impl Disputed {
-    async fn at(version: ClusterVersion) -> Self {
-        let psp = Psp::start().await.unwrap();
-        let server = Server::over(Cluster::at_version(version), Arc::new(psp.client(false)));
+    async fn new() -> Self {
+        let (psp, server) = Server::with_stripe(false).await;
         let ticket = Season::open(&server).await.buy("alice", &[3]).await;
         let dates =
             ticket.texts("/dates/*/bookingId").iter().map(|id| id.parse().unwrap()).collect();
@@ -35,10 +31,6 @@ impl Disputed {
         let disputed = Self { psp, server, dates };
         disputed.record_chargeback().await;
         disputed
-    }
-
-    async fn new() -> Self {
-        Self::at(ClusterVersion::V4).await
     }
 
     async fn record_chargeback(&self) {
@@ -159,35 +151,4 @@ async fn desk_pays_only_what_the_chargeback_has_left() {
     http!(server, "organiser" POST "/bookings/{held}/refunds/0/settle" with payment.clone() => 409 "booking-disputed");
 
     http!(server, "organiser" POST "/bookings/{held}/refunds/0/settle" with payment => 200, .refunds[*].amountMinor == [4_000]);
-}
-
-#[tokio::test]
-async fn p6_refund_that_version_3_has_withheld_is_paid_after_the_upgrade() {
-    let disputed = Disputed::at(ClusterVersion::V3).await;
-    let (server, owing) = (&disputed.server, disputed.decide_refund(2).await);
-    assert!(pay_owed(&server.app, &owing).await.is_none());
-    assert_eq!(disputed.refunded(), 0);
-
-    server.cluster.finalize().await;
-
-    assert!(pay_owed(&server.app, &owing).await.is_some());
-    assert_eq!(disputed.refunded(), 4_000);
-}
-
-#[tokio::test]
-async fn p6_refund_waits_at_version_3_until_the_chargeback_of_other_dates_is_reversed() {
-    let server = &Server::resumed(Cluster::at_version(ClusterVersion::V3), "");
-    let ticket = Season::open(server).await.buy("alice", &[0]).await;
-    let last = ticket.text_at("/dates/2/bookingId");
-    http!(server, "organiser" POST "/bookings/{last}/chargebacks" {"reference": "case", "amount": 33.33, "reason": "fraud"} => success);
-
-    http!(server, "organiser" POST "/bookings/{last}/refund" {"reason": "ill", "tender": "cash"} => 409 "booking-disputed");
-    http!(server, "organiser" POST "/bookings/{last}/refund" {"reason": "ill"} => 200, .refunds[0].status == "OWED");
-    server.cluster.advance(2 * DAY_MS);
-    http!(server, "organiser" POST "/bookings/{last}/refunds/0/settle" {"reference": "till", "tender": "cash"} => 409 "booking-disputed");
-    assert_eq!(server.ledger_lines("refund"), 0);
-
-    http!(server, "organiser" POST "/bookings/{ticket}/chargebacks/case/reverse" => 200);
-    let refunds = http!(server, "organiser" GET "/bookings/{last}");
-    assert!(!refunds.texts("/refunds/*/status").contains(&"OWED".to_owned()));
 }

@@ -5,27 +5,23 @@ use std::time::Duration;
 use api_app::app::duties::Duty;
 use api_app::orders::renewals::upkeep;
 use rowlock_client::types::EventId;
-use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
 use super::renewals::hold_first_date;
-use crate::cluster::Cluster;
 use crate::harness::{Server, cash};
 use crate::support::seasons::{Season, subscriber};
 
 #[tokio::test]
 async fn block_of_a_later_date_is_refused() {
-    for version in [ClusterVersion::V3, ClusterVersion::V4] {
-        let server = &Server::of_cluster(&Cluster::at_version(version), |_| {});
-        let season = Season::open(server).await;
-        let (lead, last) = (hold_first_date(&season).await, &season.events[2]);
-        let seats = &server.seats(last).await[..1];
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (lead, last) = (hold_first_date(&season).await, &season.events[2]);
+    let seats = &server.seats(last).await[..1];
 
-        http!(server, "organiser" POST "/events/{last}/block-seats" {"seatIds": seats, "reason": "camera"} => 409 "seat-taken");
-        assert_eq!(season.states().await, ["RARAA"; 3]);
-        http!(server, "organiser" POST "/bookings/{lead}/confirm-direct" with cash(100) => 200);
-    }
+    http!(server, "organiser" POST "/events/{last}/block-seats" {"seatIds": seats, "reason": "camera"} => 409 "seat-taken");
+    assert_eq!(season.states().await, ["RARAA"; 3]);
+    http!(server, "organiser" POST "/bookings/{lead}/confirm-direct" with cash(100) => 200);
 }
 
 #[tokio::test]

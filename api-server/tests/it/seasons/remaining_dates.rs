@@ -3,10 +3,8 @@
 use std::sync::atomic::Ordering;
 
 use api_testing::mime::Part;
-use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
-use crate::cluster::Cluster;
 use crate::harness::{Server, cash, wait_for};
 use crate::pdf;
 use crate::support::seasons::{DAY_MS, Season, dates, in_days};
@@ -127,29 +125,6 @@ async fn reseating_keeps_a_ticket_type_that_was_changed_or_removed() {
         http!(server, "alice" GET "/bookings/{booking}"
             => .seats[*].seatNumber == ["2"], .seats[*].ticketType == ["Child"], .totalMinor == 4_000);
     }
-}
-
-#[tokio::test]
-async fn removed_ticket_type_refuses_the_whole_reseating_before_version_4() {
-    let server = &Server::resumed(Cluster::at_version(ClusterVersion::V3), "");
-    let (events, bookings) = buy_child_tickets(server).await;
-    let last = &events[2];
-    server
-        .set(last, "ticket-types", json!({"ticketTypes": [{"name": "Adult", "percent": 100}]}))
-        .await;
-
-    let exchange = format!("/bookings/{}/exchange", bookings[0]);
-    let seats = server.seats(&events[0]).await;
-    http!(server, "organiser" POST exchange {"dates": "remaining", "seatIds": [seats[1]]}
-        => 422 "ticket-type-unknown", .eventId == last, has "add it to this date again");
-    for booking in &bookings {
-        http!(server, "alice" GET "/bookings/{booking}" => .seats[*].seatNumber == ["1"]);
-    }
-
-    // The cluster's own rule at this version is released, and stays.
-    let own_seats = server.seats(last).await;
-    http!(server, "organiser" POST ("/bookings/{}/exchange", bookings[2]) {"seatIds": [own_seats[1]], "ticketTypes": ["Child"]}
-        => 422 "ticket-type-unknown");
 }
 
 #[tokio::test]
@@ -387,7 +362,7 @@ async fn staff_see_that_a_purchase_is_divided_and_mend_it_by_correcting_the_wron
     let held = http!(server, "organiser" POST ("/seasons/{}/desk-bookings", season.id) {"seatIds": [seats[0]], "buyer": {"email": "typo@example.org"}} => 201);
     http!(server, "organiser" POST "/bookings/{held}/confirm-direct" with cash(100) => 200);
 
-    // A program can change one booking through the client, as earlier releases did.
+    // A program can change one booking through the client.
     let right =
         rowlock_client::types::Buyer { email: "ann@example.org".to_owned(), ..Default::default() };
     server

@@ -7,11 +7,9 @@ use rowlock_client::CLUSTER;
 use rowlock_client::combined::OrderShare;
 use rowlock_client::seasons::SeasonAmendment;
 use rowlock_client::types::{BookingId, RequestKey};
-use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
 use super::renewals::pay;
-use crate::cluster::Cluster;
 use crate::crash_points::CrashPoint;
 use crate::harness::{Server, cash};
 use crate::support::seasons::{DAY_MS, Season, dates, in_days, renewal_tokens, subscriber};
@@ -244,7 +242,6 @@ async fn change_with_a_repeated_seat_or_too_many_places_is_refused() {
     assert_eq!(season.states().await, ["RRAAA"; 3]);
 }
 
-/// Release 0.2.0 accepts an offer that repeats a seat.
 #[tokio::test]
 async fn offer_that_repeats_a_seat_holds_all_seats_that_it_names() {
     let server = &Server::new();
@@ -366,11 +363,10 @@ async fn p5_extended_deadlines_hold_on_all_dates_and_the_season_shows_the_latest
 }
 
 #[tokio::test]
-async fn lapsed_and_forgotten_subscribers_get_a_late_offer_also_at_version_3() {
-    let server = &Server::of_cluster(&Cluster::at_version(ClusterVersion::V3), |_| {});
+async fn lapsed_and_forgotten_subscribers_get_a_late_offer() {
+    let server = &Server::new();
     let season = Season::open(server).await;
-    let (old, path) = offer_to_ann(&season, &[1]).await;
-    http!(server, "organiser" PATCH "{path}/renewal" {"places": [seat(2)]} => 409 "upgrade-not-finalized");
+    let (old, _) = offer_to_ann(&season, &[1]).await;
     server.cluster.advance(10 * DAY_MS + 60_000);
 
     let (path, until) = (format!("/seasons/{}/renewals", season.id), in_days(server, 2));

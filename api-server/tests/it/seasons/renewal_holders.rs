@@ -7,11 +7,9 @@ use api_app::notify::send_queued;
 use api_app::orders::renewals::upkeep;
 use api_testing::mime::Part;
 use rowlock_client::types::EventId;
-use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
 use super::renewals::pay;
-use crate::cluster::Cluster;
 use crate::harness::{Server, cash};
 use crate::support::seasons::{DAY_MS, Season, in_days, renewal_tokens, subscriber};
 
@@ -40,24 +38,30 @@ pub(super) async fn texts_after_upkeep(season: &Season<'_>, subject: &str) -> Ve
 
 #[tokio::test]
 async fn renewals_that_share_an_address_are_all_offered_and_listed_under_it() {
-    for version in [ClusterVersion::V3, ClusterVersion::V4] {
-        let server = &Server::of_cluster(&Cluster::at_version(version), |_| {});
-        let season = Season::open(server).await;
-        let list = json!([1, 2, 3].map(|seat| subscriber("office", &[seat])));
-        check!(season.offer(&list).await => .kept == 3);
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let list = json!([1, 2, 3].map(|seat| subscriber("office", &[seat])));
+    check!(season.offer(&list).await => .kept == 3);
 
-        let found = bookings_of_address(&server.app, "office@example.org", 10).await.unwrap();
-        assert_eq!(found.len(), 3);
-    }
+    let found = bookings_of_address(&server.app, "office@example.org", 10).await.unwrap();
+    assert_eq!(found.len(), 3);
 }
 
 #[tokio::test]
-async fn correction_and_erasure_reach_all_dates_at_version_3() {
-    let server = &Server::of_cluster(&Cluster::at_version(ClusterVersion::V3), |_| {});
+async fn correction_and_erasure_reach_all_dates_that_were_stored_with_the_buyer() {
+    let server = &Server::new();
     let season = Season::open(server).await;
     let (_, path) = offer_to_ann(&season).await;
     let ticket = http!(server, "organiser" GET "{path}/season" => 200);
     let last = ticket.text_at("/dates/2/bookingId");
+
+    // An offer gives the buyer only to its lead, but stored data has renewals with the buyer on every date.
+    let dates = ticket.texts("/dates/*/bookingId");
+    let lead = server.cluster.booking_now(dates[0].parse().unwrap()).await;
+    for date in &dates[1..] {
+        let buyer = lead.extras.buyer.as_deref().cloned();
+        server.cluster.set_buyer(date.parse().unwrap(), buyer, lead.user).await.unwrap();
+    }
 
     http!(server, "organiser" PUT "{path}/buyer" {"email": "anna@example.org"} => success);
     http!(server, "organiser" GET "/bookings/{last}" => .buyer.email == "anna@example.org");
@@ -69,29 +73,27 @@ async fn correction_and_erasure_reach_all_dates_at_version_3() {
 
 #[tokio::test]
 async fn erased_renewal_stays_open_without_emails_and_is_paid_at_the_desk() {
-    for version in [ClusterVersion::V3, ClusterVersion::V4] {
-        let server = &Server::of_cluster(&Cluster::at_version(version), |_| {});
-        let season = Season::open(server).await;
-        let (token, path) = offer_to_ann(&season).await;
-        let ticket = http!(server, "organiser" GET "{path}/season" => 200);
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (token, path) = offer_to_ann(&season).await;
+    let ticket = http!(server, "organiser" GET "{path}/season" => 200);
 
-        http!(server, "organiser" DELETE ("/bookings/{}/buyer", ticket.text_at("/dates/2/bookingId")) => success);
-        assert_eq!(season.states().await, ["RAAAA"; 3]);
-        for booking in ticket.texts("/dates/*/bookingId") {
-            http!(server, "organiser" GET "/bookings/{booking}" => 200, lacks "ann@example.org");
-        }
-        http!(server, bearer(token) GET "{path}/season" => 401);
-
-        http!(server, "organiser" POST ("/seasons/{}/reminders", season.id) with json!({}) => 202);
-        assert!(texts_after_upkeep(&season, "Reminder").await.is_empty());
-
-        // The list still has her, and must not bring her details back.
-        check!(season.offer(&json!([subscriber("ann", &[1])])).await => .kept == 0, .repeated == 1);
-        http!(server, "organiser" GET "{path}" => .buyer.email == null);
-
-        http!(server, "organiser" POST "{path}/confirm-direct" with cash(100) => 200);
-        assert_eq!(season.states().await, ["SAAAA"; 3]);
+    http!(server, "organiser" DELETE ("/bookings/{}/buyer", ticket.text_at("/dates/2/bookingId")) => success);
+    assert_eq!(season.states().await, ["RAAAA"; 3]);
+    for booking in ticket.texts("/dates/*/bookingId") {
+        http!(server, "organiser" GET "/bookings/{booking}" => 200, lacks "ann@example.org");
     }
+    http!(server, bearer(token) GET "{path}/season" => 401);
+
+    http!(server, "organiser" POST ("/seasons/{}/reminders", season.id) with json!({}) => 202);
+    assert!(texts_after_upkeep(&season, "Reminder").await.is_empty());
+
+    // The list still has her, and must not bring her details back.
+    check!(season.offer(&json!([subscriber("ann", &[1])])).await => .kept == 0, .repeated == 1);
+    http!(server, "organiser" GET "{path}" => .buyer.email == null);
+
+    http!(server, "organiser" POST "{path}/confirm-direct" with cash(100) => 200);
+    assert_eq!(season.states().await, ["SAAAA"; 3]);
 }
 
 #[tokio::test]
@@ -217,18 +219,16 @@ async fn new_prices_are_announced_only_to_those_who_pay_them() {
 
 #[tokio::test]
 async fn staff_correct_the_address_through_any_date_of_a_renewal() {
-    for version in [ClusterVersion::V3, ClusterVersion::V4] {
-        let server = &Server::of_cluster(&Cluster::at_version(version), |_| {});
-        let season = Season::open(server).await;
-        let (token, path) = offer_to_ann(&season).await;
-        let ticket = http!(server, "organiser" GET "{path}/season" => 200);
-        let last = ticket.text_at("/dates/2/bookingId");
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (token, path) = offer_to_ann(&season).await;
+    let ticket = http!(server, "organiser" GET "{path}/season" => 200);
+    let last = ticket.text_at("/dates/2/bookingId");
 
-        http!(server, "organiser" PUT "/bookings/{last}/buyer" {"email": "anna@example.org"}
-            => 200, .buyer.email == "anna@example.org");
-        http!(server, "organiser" GET "{path}" => .buyer.email == "anna@example.org");
-        http!(server, bearer(token) GET "{path}/season" => 401);
-    }
+    http!(server, "organiser" PUT "/bookings/{last}/buyer" {"email": "anna@example.org"}
+        => 200, .buyer.email == "anna@example.org");
+    http!(server, "organiser" GET "{path}" => .buyer.email == "anna@example.org");
+    http!(server, bearer(token) GET "{path}/season" => 401);
 }
 
 #[tokio::test]

@@ -9,10 +9,8 @@ use rowlock_client::plan::change::{PlanChange, Renames};
 use rowlock_client::seasons::{SeasonDate, SeasonHold};
 use rowlock_client::types::{BookingId, Buyer, EventId, RequestKey, UserId};
 use rowlock_proto::ErrorCode;
-use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
-use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, cash, visa};
 use crate::support::seasons::{DAY_MS, Season, dates, in_days, renewal_tokens, subscriber};
 
@@ -20,7 +18,7 @@ pub(super) async fn pay(server: &Server, token: &str, amount: f64) -> Reply {
     http!(server, bearer(token) POST ("/bookings/{}/payment", booking_of_token(token).unwrap()) with visa(amount))
 }
 
-/// Holds the first seat for Ann on the first date alone, as release 0.2.0 does, and as a crash leaves an offer.
+/// Holds the first seat for Ann on the first date alone, as a crash leaves an offer, and as stored data has some.
 pub(super) async fn hold_first_date(season: &Season<'_>) -> BookingId {
     let server = season.server;
     check!(season.offer(&json!([subscriber("bo", &[3])])).await => .kept == 1);
@@ -172,49 +170,45 @@ async fn cancelled_first_date_stops_the_sale_until_the_renewals_are_offered_agai
 
 #[tokio::test]
 async fn open_renewals_move_to_the_next_date_when_theirs_is_cancelled() {
-    for version in [ClusterVersion::V3, ClusterVersion::V4] {
-        let server = &Server::of_cluster(&Cluster::at_version(version), |_| {});
-        let season = Season::open(server).await;
-        let list = json!([subscriber("ann", &[1]), subscriber("bo", &[2])]);
-        check!(season.offer(&list).await => .kept == 2);
-        let old = renewal_tokens(server, "ann").await.remove(0);
-        let declined = booking_of_token(&renewal_tokens(server, "bo").await[0]).unwrap();
-        http!(server, "organiser" DELETE "/bookings/{declined}/season" => 204);
-        season.cancel(0).await;
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let list = json!([subscriber("ann", &[1]), subscriber("bo", &[2])]);
+    check!(season.offer(&list).await => .kept == 2);
+    let old = renewal_tokens(server, "ann").await.remove(0);
+    let declined = booking_of_token(&renewal_tokens(server, "bo").await[0]).unwrap();
+    http!(server, "organiser" DELETE "/bookings/{declined}/season" => 204);
+    season.cancel(0).await;
 
-        let first: EventId = season.events[0].parse().unwrap();
-        let shard = server.app.inventory.shard_of(first.slot());
-        for _ in 0..2 {
-            upkeep::complete_in_shard(&server.app, shard).await.unwrap();
-        }
-        for date in season.states().await.iter().skip(1) {
-            assert_eq!(date.rfind('R'), Some(0), "only Ann's seat is held");
-        }
-        http!(server, anyone GET ("/seasons/{}", season.id) => .status == "ON_SALE");
-        check!(season.offer(&json!([list[0]])).await => .kept == 0, .repeated == 1);
-
-        let mut new = renewal_tokens(server, "ann").await;
-        new.retain(|token| *token != old);
-        new.dedup();
-        assert_eq!(new.len(), 1);
-        check!(pay(server, &new[0], 66.66).await => 200);
+    let first: EventId = season.events[0].parse().unwrap();
+    let shard = server.app.inventory.shard_of(first.slot());
+    for _ in 0..2 {
+        upkeep::complete_in_shard(&server.app, shard).await.unwrap();
     }
+    for date in season.states().await.iter().skip(1) {
+        assert_eq!(date.rfind('R'), Some(0), "only Ann's seat is held");
+    }
+    http!(server, anyone GET ("/seasons/{}", season.id) => .status == "ON_SALE");
+    check!(season.offer(&json!([list[0]])).await => .kept == 0, .repeated == 1);
+
+    let mut new = renewal_tokens(server, "ann").await;
+    new.retain(|token| *token != old);
+    new.dedup();
+    assert_eq!(new.len(), 1);
+    check!(pay(server, &new[0], 66.66).await => 200);
 }
 
 #[tokio::test]
 async fn renewal_on_one_date_is_completed_without_anybody_opening_it() {
-    for version in [ClusterVersion::V3, ClusterVersion::V4] {
-        let server = &Server::of_cluster(&Cluster::at_version(version), |_| {});
-        let season = Season::open(server).await;
-        let lead = hold_first_date(&season).await;
-        assert_eq!(season.states().await, ["RARAA", "AARAA", "AARAA"]);
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let lead = hold_first_date(&season).await;
+    assert_eq!(season.states().await, ["RARAA", "AARAA", "AARAA"]);
 
-        let first: EventId = season.events[0].parse().unwrap();
-        let shard = server.app.inventory.shard_of(first.slot());
-        upkeep::complete_in_shard(&server.app, shard).await.unwrap();
-        assert_eq!(season.states().await, ["RARAA"; 3]);
-        http!(server, "organiser" POST "/bookings/{lead}/confirm-direct" with cash(100) => 200);
-    }
+    let first: EventId = season.events[0].parse().unwrap();
+    let shard = server.app.inventory.shard_of(first.slot());
+    upkeep::complete_in_shard(&server.app, shard).await.unwrap();
+    assert_eq!(season.states().await, ["RARAA"; 3]);
+    http!(server, "organiser" POST "/bookings/{lead}/confirm-direct" with cash(100) => 200);
 }
 
 #[tokio::test]

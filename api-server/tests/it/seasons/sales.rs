@@ -2,10 +2,8 @@
 
 use std::sync::Arc;
 
-use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
-use crate::cluster::Cluster;
 use crate::crash_points::CrashPoint;
 use crate::harness::{Server, cash, visa};
 use crate::support::brands;
@@ -197,9 +195,6 @@ async fn season_with_unfit_dates_is_refused_and_changes_nothing() {
     http!(server, "organiser" POST "/seasons" with body(&events) => 409 "already-exists");
     http!(server, "organiser" PATCH "/seasons/{season}" {"eventIds": events} => 400);
     http!(server, anyone GET "/seasons" => .seasons[0].status == "ON_SALE");
-
-    let old = &Server::of_cluster(&Cluster::at_version(ClusterVersion::V2), |_| {});
-    http!(old, "organiser" POST "/seasons" with body(&dates(old, &old.venue().await, 2).await) => 409 "upgrade-not-finalized");
 }
 
 #[tokio::test]

@@ -166,7 +166,7 @@ async fn table_has_each_person_once_and_is_filtered_paged_and_downloaded() {
 }
 
 #[tokio::test]
-async fn list_continues_from_a_cursor_of_release_0_2() {
+async fn list_continues_after_the_number_of_a_booking_on_the_last_date() {
     let server = &Server::new();
     let season = Season::open(server).await;
     let alice = Subscriber::new(&season, &[0]).await;
@@ -308,7 +308,7 @@ async fn downloaded_table_in_any_order_is_the_same_offer_as_next_years_list() {
 async fn spreadsheet_that_only_resembles_a_download_was_offered_before() {
     let server = &Server::new();
     let season = Season::open(server).await;
-    // Release 0.2.0 read no reference from a table.
+    // Stored data has offers from tables whose references were not read.
     check!(season.offer(&json!([subscriber("ann", &[1])])).await => .kept == 1);
 
     for (header, cell) in [("subscriberId", "17"), ("Customer number", "BKG-0123456789AB")] {

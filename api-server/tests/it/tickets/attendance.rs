@@ -12,8 +12,8 @@ struct Evening {
 }
 
 impl Evening {
-    async fn on(server: Server) -> Self {
-        let event = server.event().await;
+    async fn new() -> Self {
+        let (server, event) = Server::with_event().await;
         http!(server, "organiser" PUT "/events/{event}/refund-policy" {"hoursBefore": 0} => 200);
         let paid = server.buy(&event, "alice").await;
         Self { server, event, paid }
@@ -45,7 +45,7 @@ impl Evening {
 
 #[tokio::test]
 async fn p7_undo_that_names_a_scan_ends_no_other_admission() {
-    let evening = Evening::on(Server::new()).await;
+    let evening = Evening::new().await;
     let (server, event) = (&evening.server, &evening.event);
     let ticket = evening.ticket(0, "ticketId");
     let undo = |scan: &str| format!("/tickets/{ticket}/unredeem?scanId={scan}");
@@ -74,7 +74,7 @@ async fn p7_undo_that_names_a_scan_ends_no_other_admission() {
 
 #[tokio::test]
 async fn transferred_ticket_refuses_its_listed_version_and_shows_its_use_only_to_sellers() {
-    let Evening { server, event, paid } = Evening::on(Server::new()).await;
+    let Evening { server, event, paid } = Evening::new().await;
     let ticket = paid.text_at("/tickets/0/ticketId");
     http!(server, "alice" POST "/tickets/{ticket}/send" {"email": "friend@example.com"} => 200);
 
@@ -92,7 +92,7 @@ async fn transferred_ticket_refuses_its_listed_version_and_shows_its_use_only_to
 
 #[tokio::test]
 async fn ticket_whose_visitor_left_stays_used_and_admits_again() {
-    let evening = Evening::on(Server::new()).await;
+    let evening = Evening::new().await;
     let (server, event) = (&evening.server, &evening.event);
     evening.scan("redeem", 0, "").await;
     evening.scan("leave", 0, "out").await;
@@ -128,7 +128,7 @@ async fn ticket_whose_visitor_left_stays_used_and_admits_again() {
 
 #[tokio::test]
 async fn mistaken_scan_that_is_undone_leaves_the_ticket_unused() {
-    let evening = Evening::on(Server::new()).await;
+    let evening = Evening::new().await;
     evening.scan("redeem", 0, "").await;
     check!(evening.undo(0).await => 200);
     assert_eq!(evening.counts().await, (0, 0));
@@ -137,7 +137,7 @@ async fn mistaken_scan_that_is_undone_leaves_the_ticket_unused() {
 
 #[tokio::test]
 async fn used_ticket_that_is_refunded_came_and_is_not_inside() {
-    let evening = Evening::on(Server::new()).await;
+    let evening = Evening::new().await;
     evening.scan("redeem", 0, "").await;
     evening.scan("redeem", 1, "").await;
     let order = json!({"places": [0], "reason": "pillar", "includeUsed": true});
@@ -146,22 +146,8 @@ async fn used_ticket_that_is_refunded_came_and_is_not_inside() {
 }
 
 #[tokio::test]
-async fn leaving_works_under_version_1_and_is_recorded_after_the_upgrade() {
-    let evening = Evening::on(Server::at_version_1()).await;
-    evening.scan("redeem", 0, "").await;
-    evening.scan("leave", 0, "out").await;
-    assert_eq!(evening.counts().await, (0, 0));
-    evening.scan("redeem", 0, "").await;
-    evening.server.cluster.finalize().await;
-    evening.scan("leave", 0, "out").await;
-    assert_eq!(evening.counts().await, (1, 1));
-    evening.scan("leave", 0, "").await;
-    assert_eq!(evening.counts().await, (1, 0));
-}
-
-#[tokio::test]
 async fn p7_late_exit_ends_only_an_admission_that_began_before_it() {
-    let evening = Evening::on(Server::new()).await;
+    let evening = Evening::new().await;
     let server = &evening.server;
     let scan = json!({"code": evening.ticket(0, "code"), "door": "North"});
     let admitted = http!(server, "door" POST "/tickets/redeem" with scan => 200);
@@ -180,7 +166,7 @@ async fn p7_late_exit_ends_only_an_admission_that_began_before_it() {
 
 #[tokio::test]
 async fn offline_door_ends_the_admission_that_it_has_uploaded_without_a_time() {
-    let evening = Evening::on(Server::new()).await;
+    let evening = Evening::new().await;
     let server = &evening.server;
     let scan = json!({"code": evening.ticket(0, "code"), "door": "North"});
 

@@ -204,14 +204,3 @@ async fn nodes_that_read_an_order_without_its_event_keep_the_language_of_the_pur
     let download = http!(theatre.server, "ann" GET "/bookings/{paid}/download" => success).text;
     check!(pdf::text(&download) => has "Reihe A · Platz 2");
 }
-
-#[tokio::test]
-async fn purchase_in_german_under_cluster_version_1_gets_its_tickets_in_the_fallback_language() {
-    let server = Server::at_version_1();
-    server.add_user("ann").await;
-    let event = server.event_with(&server.venue().await, json!({"name": "Tosca"})).await;
-    let theatre = Theatre { seats: server.seats(&event).await, server, event };
-    let paid = check!(theatre.pay(&theatre.hold(&[0]).await, "pm_card_visa", "de").await
-        => success);
-    assert_carries(&theatre.email(ANN, "Your tickets").await, &[paid.at("/tickets/0")]);
-}

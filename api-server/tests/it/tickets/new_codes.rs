@@ -2,21 +2,14 @@
 
 use rowlock_client::CLUSTER;
 use rowlock_client::risk::Reason;
-use rowlock_proto::version::ClusterVersion;
 
-use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, cash};
 use crate::mime::Part;
 use crate::support::guests::settle;
 use crate::support::multi_day_events::Festival;
 use crate::support::transfers::{ANN, BEN, Order, code_behind, emailed_link, emails_to, scan};
 
-const VERSIONS: [ClusterVersion; 2] = [ClusterVersion::V3, ClusterVersion::V4];
 const KEY: &str = "a-key-that-nobody-guesses";
-
-fn server_at(version: ClusterVersion) -> Server {
-    Server::resumed(Cluster::at_version(version), "")
-}
 
 fn code_in(order: &Reply, place: usize) -> &str {
     order.text_at(&format!("/tickets/{place}/code"))
@@ -59,34 +52,30 @@ async fn check_replaced(order: &Order<'_>, renewed: &Reply) {
 
 #[tokio::test]
 async fn new_codes_end_the_code_of_a_visitor_who_has_stepped_out() {
-    for version in VERSIONS {
-        let server = &server_at(version);
-        let order = Order::new(server).await;
-        step_out(server, order.first_code(0)).await;
+    let server = &Server::new();
+    let order = Order::new(server).await;
+    step_out(server, order.first_code(0)).await;
 
-        let renewed = http!(server, bearer(order.token) POST ("{}/new-codes", order.path()) => 200);
+    let renewed = http!(server, bearer(order.token) POST ("{}/new-codes", order.path()) => 200);
 
-        check_replaced(&order, &renewed).await;
-    }
+    check_replaced(&order, &renewed).await;
 }
 
 #[tokio::test]
 async fn cash_buyer_whose_only_ticket_was_let_out_gets_a_new_code() {
-    for version in VERSIONS {
-        let server = &server_at(version);
-        let event = server.event().await;
-        let seats = server.seats(&event).await;
-        let held = http!(server, "organiser" POST "/events/{event}/bookings"
-            {"seatIds": [seats[0]], "buyer": {"name": "Bea Berg"}} => 201);
-        let sold =
-            http!(server, "organiser" POST "/bookings/{held}/confirm-direct" with cash(80) => 200);
-        step_out(server, code_in(&sold, 0)).await;
+    let server = &Server::new();
+    let event = server.event().await;
+    let seats = server.seats(&event).await;
+    let held = http!(server, "organiser" POST "/events/{event}/bookings"
+        {"seatIds": [seats[0]], "buyer": {"name": "Bea Berg"}} => 201);
+    let sold =
+        http!(server, "organiser" POST "/bookings/{held}/confirm-direct" with cash(80) => 200);
+    step_out(server, code_in(&sold, 0)).await;
 
-        let renewed = http!(server, "organiser" POST "/bookings/{held}/new-codes" => 200);
+    let renewed = http!(server, "organiser" POST "/bookings/{held}/new-codes" => 200);
 
-        check!(scan(server, code_in(&sold, 0)).await => 409 "ticket-replaced");
-        check!(scan(server, code_in(&renewed, 0)).await => 200);
-    }
+    check!(scan(server, code_in(&sold, 0)).await => 409 "ticket-replaced");
+    check!(scan(server, code_in(&renewed, 0)).await => 200);
 }
 
 #[tokio::test]
@@ -130,31 +119,17 @@ async fn new_codes_during_a_review_outlast_it() {
 }
 
 #[tokio::test]
-async fn before_version_4_new_codes_for_barred_tickets_are_refused() {
-    let server = &server_at(ClusterVersion::V3);
-    let order = Order::new(server).await;
-    let path = order.path();
-    charge_back(&order).await;
-
-    http!(server, bearer(order.token) POST "{path}/new-codes" => 409 "booking-state-conflict");
-
-    http!(server, bearer(order.token) GET path => 200);
-}
-
-#[tokio::test]
 async fn new_codes_for_a_visitor_who_has_stepped_out_leave_a_friends_ticket() {
-    for version in VERSIONS {
-        let server = &server_at(version);
-        let order = Order::new(server).await;
-        check!(order.send(1, BEN).await => 200);
-        let bens = code_behind(server, &emailed_link(server, BEN).await).await;
-        step_out(server, order.first_code(0)).await;
+    let server = &Server::new();
+    let order = Order::new(server).await;
+    check!(order.send(1, BEN).await => 200);
+    let bens = code_behind(server, &emailed_link(server, BEN).await).await;
+    step_out(server, order.first_code(0)).await;
 
-        http!(server, bearer(order.token) POST ("{}/new-codes", order.path()) => 200);
+    http!(server, bearer(order.token) POST ("{}/new-codes", order.path()) => 200);
 
-        check!(scan(server, &bens).await => 200);
-        check!(scan(server, order.first_code(2)).await => 409 "ticket-replaced");
-    }
+    check!(scan(server, &bens).await => 200);
+    check!(scan(server, order.first_code(2)).await => 409 "ticket-replaced");
 }
 
 #[tokio::test]
@@ -197,14 +172,12 @@ async fn p4_repeat_of_new_codes_changes_nothing_after_the_visitor_has_come_back(
 
 #[tokio::test]
 async fn new_codes_bring_one_email_after_a_ticket_was_taken_back() {
-    for version in VERSIONS {
-        let server = &server_at(version);
-        let order = Order::new(server).await;
-        check!(order.send(0, BEN).await => 200);
-        check!(order.take_back(0).await => 200);
+    let server = &Server::new();
+    let order = Order::new(server).await;
+    check!(order.send(0, BEN).await => 200);
+    check!(order.take_back(0).await => 200);
 
-        let renewed = http!(server, bearer(order.token) POST ("{}/new-codes", order.path()) => 200);
+    let renewed = http!(server, bearer(order.token) POST ("{}/new-codes", order.path()) => 200);
 
-        check_replaced(&order, &renewed).await;
-    }
+    check_replaced(&order, &renewed).await;
 }

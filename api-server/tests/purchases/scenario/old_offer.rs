@@ -1,4 +1,5 @@
-//! Stores a renewal as release 0.2.0 offered it: a hold on the first date, and a channel that keeps its seats on the others.
+//! Writes a renewal of the kind that stored data has: a hold on the first date, and a channel that keeps its seats on the
+//! others.
 
 use api_app::auth::orders::current_token;
 use api_app::orders::renewals::upkeep;
@@ -21,7 +22,7 @@ use super::{Scenario, text};
 /// Seats 1 and 2 come first in the hall's map.
 const SEAT_INDEXES: [u32; 2] = [0, 1];
 
-/// Returns the hold with the user and the key of 0.2.0, by which a later offer recognises it.
+/// Returns the hold with its stored user and key, by which a later offer recognises it.
 fn lead_hold(season: &Season, buyer: Buyer, until_ms: u64) -> (SeasonHold, RequestKey) {
     let mut date = SeasonDate::default();
     (date.season, date.renewal, date.seats) = (season.id.clone(), true, SEAT_INDEXES.to_vec());
@@ -53,9 +54,9 @@ impl Scenario<'_> {
         let held = app.inventory.hold_for_season(season.next().id, hold, CLUSTER, hold_key);
         let lead = Box::pin(held).await.unwrap().value;
         self.bookings.insert(0, lead.id.to_string());
-        self.report.log.push("an offer of 0.2.0 holds night 0".to_owned());
+        self.report.log.push("a stored offer holds night 0".to_owned());
 
-        // The old server has sent the email. Writing it again would hold the other dates too.
+        // The email counts as sent. Writing it again would hold the other dates too.
         if let Some(link) = current_token(app, &lead) {
             self.oracle.people.receive(Person::Buyer, Credential::OrderLink(link));
         }

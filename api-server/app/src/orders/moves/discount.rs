@@ -96,7 +96,7 @@ impl Move<'_> {
         let amount = full.total().saturating_sub(discounted.total());
 
         let is_fixed = matches!(promotion.discount, Sum::PerBooking(_));
-        let is_carried = self.can_reduce && (is_fixed || coming.len() == 1 || due == full.places);
+        let is_carried = is_fixed || coming.len() == 1 || due == full.places;
         Ok(MovedDiscount {
             price_without_code: has_code.then(|| full.total()),
             carried: if is_carried { amount } else { 0 },
@@ -110,10 +110,7 @@ impl Move<'_> {
         let Sum::PerBooking(whole) = promotion.discount else { return true };
         let mut moves = self.old.ledger.moves.iter();
         let was_divided = moves.any(|it| it.plan.old == self.old.id && it.state == MoveState::Done);
-
-        // Where no amount can be carried, the code is the only way to keep a part.
-        let stands_for_part = !self.can_reduce && self.new.extras.discount <= granted;
-        granted == whole || (is_all && !was_divided) || stands_for_part
+        granted == whole || (is_all && !was_divided)
     }
 
     /// Returns the prices under the hold's terms. Should those differ after all, the cluster refuses the move's amounts.

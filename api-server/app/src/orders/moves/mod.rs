@@ -7,16 +7,17 @@
 //! - A correction of the buyer has not reached the old order: it is finished first, since the move copies the buyer.
 //! - The old order changes meanwhile: the move is abandoned, and the hold is a hold again.
 //! - The request fails after the hold's code was removed: a repeat carries the same discount onto the hold without it.
+//! - Stored data has a move whose sale was made, but not its return: the request is refused, and says what staff must do.
 #![expect(clippy::disallowed_methods, reason = "the protocol of moves, and its repairs")]
 
 mod discount;
-mod legacy;
 pub mod repair;
 
 use api_base::i18n::Language;
 use api_base::problem::Problem;
 use api_base::time;
 use api_domain::movements;
+use api_domain::moves::{move_onto, moved_from};
 use api_domain::order::Order;
 use api_domain::owner::{Owner, StoredOrder, buyer_email};
 use api_domain::places::place_count;
@@ -27,7 +28,6 @@ use rowlock_client::types::{Booking, BookingId, DirectSale, Event, Tender};
 use rowlock_client::{Answered, Error, Principal};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::currency::{cash_step, round_cash};
-use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
 use self::discount::MovedDiscount;
@@ -80,7 +80,7 @@ pub struct Settlement {
 pub async fn move_order(
     call: &Call,
     found: &Answered<Booking>,
-    mut instruction: Instruction,
+    instruction: Instruction,
 ) -> Result<Settlement, Problem> {
     let Call { app, caller, .. } = call;
     access::booking(app, &instruction.to, caller, Permission::Sell).await?;
@@ -92,28 +92,6 @@ pub async fn move_order(
     let new = find::order(app, &instruction.to).await?.value;
     let old_event = find::event_of(app, &old).await?;
     let new_event = find::event_of(app, &new).await?;
-    let mut version = ClusterVersion::V4;
-    for id in [old.id, new.id] {
-        version =
-            version.min(app.inventory.cluster_version(app.inventory.shard_of(id.slot())).await?);
-    }
-    let is_recorded = version >= ClusterVersion::V3;
-    if version < ClusterVersion::V2 {
-        let detail =
-            "moves require cluster version 2; finalise the upgrade, or sell and refund separately";
-        conflict(ErrorCode::UpgradeNotFinalized, detail)?;
-    }
-    if instruction.payment == Payment::Carried {
-        if !is_recorded {
-            let detail =
-                "carryPayment requires cluster version 3; finalise the upgrade, or leave it out";
-            conflict(ErrorCode::UpgradeNotFinalized, detail)?;
-        }
-        // A move that began before the upgrade has sold the hold for its whole price.
-        if new.state.was_sold() {
-            instruction.payment = Payment::SetOff;
-        }
-    }
 
     // A move records its own steps, and after it was abandoned it begins again under the same key. So only a finished
     // request is left to the journal.
@@ -126,8 +104,6 @@ pub async fn move_order(
         old_event,
         new_event,
         instruction,
-        is_recorded,
-        can_reduce: version >= ClusterVersion::V4,
         goodwill: 0,
         discount: MovedDiscount::default(),
     };
@@ -142,10 +118,6 @@ struct Move<'a> {
     old_event: Event,
     new_event: Event,
     instruction: Instruction,
-    /// True if both shards have cluster version 3, which records moves.
-    is_recorded: bool,
-    /// True if both shards have cluster version 4, in which a move can lower the hold's price.
-    can_reduce: bool,
     /// What refunds of an amount took off the old places, if the move carries that, as an exchange does.
     goodwill: u64,
     /// Like `goodwill`, it is known once the old places are priced.
@@ -202,7 +174,9 @@ impl Move<'_> {
         if self.instruction.payment == Payment::Carried { returned.min(self.price()) } else { 0 }
     }
 
-    fn settlement(&self, tender: Option<Tender>, returned: u64, moved: bool) -> Settlement {
+    /// Returns the amounts that a dry run reports.
+    fn quote(&self, returned: u64) -> Settlement {
+        let tender = self.instruction.tender;
         let carried = self.carried(returned);
         let taken = Self::in_tender(tender, self.price() - carried, &self.new_event);
         let (credit, to_refund) = match (self.instruction.payment, tender) {
@@ -218,9 +192,29 @@ impl Move<'_> {
             to_refund,
             to_pay: taken.saturating_sub(credit),
             to_pay_out: credit.saturating_sub(taken),
-            discount_lost: if moved { 0 } else { self.discount.lost },
-            moved,
+            discount_lost: self.discount.lost,
+            moved: false,
         }
+    }
+
+    /// Refuses the repeat of a move that has no plan, and says how far that move got.
+    ///
+    /// Stored data has such moves: a sale whose text names the old order, and then a return. Nothing can finish one that
+    /// stopped in between, so the visitor has both orders until staff refund one.
+    fn check_stored_move(&self) -> Result<(), Problem> {
+        let origin = moved_from(&self.new, &self.new.ledger);
+        if origin.is_none_or(|origin| origin.order != self.old.id.reference()) {
+            return Ok(());
+        }
+
+        let detail = match move_onto(&self.old, self.new.id) {
+            Some(_) => "the tickets were moved to this booking already",
+            None => {
+                "an interrupted move has sold the new booking without taking back the old tickets; \
+                 if the visitor still has both, refund one of them"
+            }
+        };
+        conflict(ErrorCode::BookingStateConflict, detail)
     }
 
     fn check_bookings(&self) -> Result<(), Problem> {
@@ -241,6 +235,9 @@ impl Move<'_> {
             .any(|it| it.plan.new == self.new.id && it.plan.attempt > self.new.attempt)
         {
             "was part of a move that a restore has lost; hold the places again"
+        } else if self.new.state.was_sold() {
+            let detail = "the new booking is sold already; hold the places again";
+            return conflict(ErrorCode::BookingStateConflict, detail);
         } else {
             return Ok(());
         };
@@ -402,24 +399,17 @@ impl Move<'_> {
         if new.incoming_move().is_some_and(|it| it.plan.old == old.id) {
             return self.finish(new).await.map_err(Problem::after_side_effect);
         }
-        let earlier = legacy::direct_sale(new);
-        let tender =
-            earlier.as_ref().map(|it| it.tender).filter(|&it| is_money(it)).or(instruction.tender);
-        if let Some(returned) = self.returned_earlier() {
-            return Ok(self.settlement(tender, returned, true));
-        }
+
+        self.check_stored_move()?;
         self.check_bookings()?;
-        if earlier.is_none() {
-            self.check_tickets()?;
-            self.check_buyer().await?;
-        }
+        self.check_tickets()?;
+        self.check_buyer().await?;
+
         let (returned, goodwill) =
             match app.inventory.quote_return(old.id, &instruction.places).await {
                 Ok(Answered { value: quote, .. }) => {
                     (quote.amount.saturating_add(quote.fee), quote.reduction)
                 }
-                // After the sale only the return itself may refuse, since only it recognises its own repeat.
-                Err(Error::Refused(_)) if earlier.is_some() => (0, 0),
                 Err(error) => {
                     // A concurrent repeat may just have made the move.
                     let new = app.inventory.order(new.id).await?.value;
@@ -429,35 +419,23 @@ impl Move<'_> {
                     return Err(Problem::of_booking(error, old));
                 }
             };
-        if self.can_reduce && self.instruction.payment == Payment::Carried {
+        if instruction.payment == Payment::Carried {
             self.goodwill = goodwill;
         }
-        if earlier.is_none() {
-            let discount = Box::pin(self.moved_discount()).await?;
-            self.discount = discount;
+        self.discount = Box::pin(self.moved_discount()).await?;
+
+        self.check_permission(returned).await?;
+        if self.instruction.is_dry_run {
+            return Ok(self.quote(returned));
         }
 
-        let Self { old, new, instruction, .. } = &*self;
-        self.check_permission(returned).await?;
-        if instruction.is_dry_run {
-            return Ok(self.settlement(tender, returned, false));
-        }
-        let is_sold = earlier.is_some();
-        let plan = self.plan(if is_sold { earlier } else { self.sale(returned)? }, returned);
+        let Self { old, new, .. } = &*self;
+        let plan = self.plan(self.sale(returned)?, returned);
         if self.discount.price_without_code.is_some() {
             Box::pin(self.remove_code()).await?;
         }
-        if !is_sold {
-            language::carry_over(app, old, new, self.request().step_key()).await;
-        }
-        if let Some(sale) = plan.sale.clone().filter(|_| is_sold || !self.is_recorded) {
-            if !is_sold {
-                self.name_buyer().await?;
-            }
-            return Box::pin(self.sell_and_return(sale, plan))
-                .await
-                .map_err(Problem::after_side_effect);
-        }
+        language::carry_over(app, old, new, self.request().step_key()).await;
+
         let seller = Principal::seller(self.caller.user);
         let key = self.request().key();
         let hold = match self.reduction() {

@@ -1,10 +1,10 @@
-//! Checks all moves and orders for several dates once cluster version 3 is in force, and again after each restore
-//! and for each search for lost sales.
+//! Checks all moves and orders for several dates once, and again after each restore and for each search for lost sales.
 //!
 //! The server that reconciles the first shard checks all shards, but every step can be repeated by any number of servers.
 //! The code handles these cases:
-//! - An earlier version left a customer's new order with the desk: it is given to the customer, unless the desk has
-//!   sent it to another address.
+//! - Stored data has a move without a plan, which left a customer's new order with the desk: it is given to the
+//!   customer, unless the desk has sent it to another address.
+//! - Such a move stopped between its sale and its return: a warning names both orders, since staff must refund one.
 //! - A restore lost the old order's half of a move: it is made again, by the new order's plan.
 //! - A restore lost the new order's half: the carried money is refunded.
 //! - A restore divided an order for several dates: the share of a lost part is refunded. A part whose lead has lost the
@@ -15,19 +15,20 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use api_domain::moves::moved_from;
 use api_domain::owner::{Owner, StoredOrder, buyer_email};
+use api_domain::purchase::Purchase;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use rowlock_client::key::request_key;
 use rowlock_client::moves::{Move, MoveState};
-use rowlock_client::types::{EventId, ShardId};
+use rowlock_client::types::{BookingState, EventId, ShardId};
 use rowlock_client::user_lists::listings;
 use rowlock_client::{CLUSTER, Error, Principal};
 use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::moves_checked::{RESTORES, SEARCH};
 use rowlock_facts::attributes::names::MovesChecked;
 use rowlock_proto::backup::restores;
-use rowlock_proto::version::ClusterVersion;
 use tokio_util::sync::CancellationToken;
 
 use crate::access::booking_pages::read_orders;
@@ -57,8 +58,7 @@ async fn check_until_done(app: &App) {
         loop {
             app.reconciled_shards.until_on_duty(ShardId(0)).await;
             match Box::pin(check_shard(app, shard, None)).await {
-                Ok(true) => break,
-                Ok(false) => {}
+                Ok(()) => break,
                 Err(error) => {
                     tracing::debug!(shard = shard.0, %error, "checking moves failed; retrying")
                 }
@@ -79,15 +79,11 @@ pub fn check_for_search<'a>(app: &'a App, search: &'a str) -> BoxFuture<'a, Resu
     })
 }
 
-/// Returns false if the upgrade is not finalised.
-async fn check_shard(app: &App, shard: ShardId, search: Option<&str>) -> Result<bool, Error> {
+async fn check_shard(app: &App, shard: ShardId, search: Option<&str>) -> Result<(), Error> {
     let inventory = &app.inventory;
-    if inventory.cluster_version(shard).await? < ClusterVersion::V3 {
-        return Ok(false);
-    }
     let mut page = inventory.events_of(shard, None, PAGE).await?;
     if page.value.items.is_empty() {
-        return Ok(true);
+        return Ok(());
     }
 
     let mark = MovesChecked::of(shard);
@@ -98,7 +94,7 @@ async fn check_shard(app: &App, shard: ShardId, search: Option<&str>) -> Result<
     };
     let mark_as_checked = Patch::between(&before, &after);
     if mark_as_checked.is_empty() {
-        return Ok(true);
+        return Ok(());
     }
 
     loop {
@@ -113,7 +109,7 @@ async fn check_shard(app: &App, shard: ShardId, search: Option<&str>) -> Result<
         page = inventory.events_of(shard, Some(last.id), PAGE).await?;
     }
     app.set_attributes(mark, mark_as_checked, CLUSTER, request_key()).await?;
-    Ok(true)
+    Ok(())
 }
 
 async fn check_event(app: &App, event: EventId) -> Result<(), Error> {
@@ -123,13 +119,17 @@ async fn check_event(app: &App, event: EventId) -> Result<(), Error> {
         (orders, after) = read_orders(app, event, seq, PAGE).await?;
         for order in orders {
             for done in &order.ledger.moves {
-                // Attempt 0 completed a move of an earlier version, which the new order does not record.
+                // In stored data, attempt 0 has finished a move without a plan, which the new order does not record.
                 if done.state == MoveState::Done && done.plan.attempt > 0 {
                     Box::pin(check_other_half(app, &order, done)).await?;
                 }
             }
             Box::pin(check_combined(app, &order)).await?;
-            Box::pin(correct_owners(app, order)).await?;
+
+            // The customer's own order may be of an event that is archived.
+            let purchase = purchases::of(app, order).await?;
+            warn_of_missing_return(&purchase);
+            Box::pin(correct_owners(app, &purchase)).await?;
         }
     }
     Ok(())
@@ -186,10 +186,24 @@ async fn check_other_half(
     Ok(())
 }
 
-/// Gives a customer the orders that theirs was moved to. `order` is any of these orders.
-async fn correct_owners(app: &App, order: StoredOrder) -> Result<(), Error> {
-    // The customer's own order may be of an event that is archived.
-    let purchase = purchases::of(app, order).await?;
+/// Reports a sale whose text names a move that the old order does not confirm. People write such texts too, so nothing
+/// is refunded automatically.
+fn warn_of_missing_return(purchase: &Purchase) {
+    let new = purchase.named();
+    let is_unconfirmed = new.state == BookingState::Confirmed && purchase.original().id == new.id;
+    let origin = moved_from(new, &new.ledger).filter(|link| is_unconfirmed && link.id.is_none());
+
+    if let Some(origin) = origin {
+        tracing::warn!(
+            old = %origin.order,
+            new = %new.id.reference(),
+            "a move has sold the new order without a return; if the visitor has both orders, refund one"
+        );
+    }
+}
+
+/// Gives a customer the orders that theirs was moved to. The purchase may be named by any of these orders.
+async fn correct_owners(app: &App, purchase: &Purchase) -> Result<(), Error> {
     let first = purchase.original();
     let (inventory, owner) = (&app.inventory, Owner::of(first));
     let Some(customer) = owner.customer() else { return Ok(()) };

@@ -86,10 +86,6 @@ async fn read_quote(
         ) => {
             Problem::new(code, "the booking or its event lacks one of these places; read it again")
         }
-        Some(ErrorCode::Malformed) => Problem::new(
-            ErrorCode::UpgradeNotFinalized,
-            "dry runs require a newer version of the nodes; upgrade the cluster",
-        ),
         Some(_) | None => Problem::of_booking(error, booking),
     })
 }

@@ -117,8 +117,7 @@ async fn transfer_to_user(
     Ok(apply_to_date(app, booking.id, command, acts_as.into(), request.key()).await?.booking.at)
 }
 
-/// True if the ticket is known to have been transferred under this key. The feed tells that for the shop's forms, and
-/// before cluster version 3.
+/// True if the ticket is known to have been transferred under this key. The feed tells that for the shop's forms.
 async fn is_repeat(call: &Call, named: &NamedTicket, key: RequestKey) -> bool {
     call.request.repeatable
         && named.ticket().is_ok_and(|ticket| ticket.place.version() > 0)

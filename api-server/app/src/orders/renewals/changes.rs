@@ -20,7 +20,6 @@ use rowlock_client::Answered;
 use rowlock_client::types::{BookingState, Cart, SeatState};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::shard::hash64;
-use rowlock_proto::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -293,7 +292,6 @@ pub async fn change(
         let detail = "only the box office can change a renewal's substitutes, prices or deadline";
         return Err(Problem::new(ErrorCode::NotAllowed, detail));
     }
-    app.require_version(ClusterVersion::V4, "changing a renewal").await?;
 
     let (lead, id) = (ticket.lead(), &ticket.record.season);
     let season = match change.prices {
@@ -426,7 +424,6 @@ pub async fn extend_all(
         let detail = "the season has no open renewals; offer them again";
         return Err(Problem::new(ErrorCode::BookingExpired, detail));
     }
-    app.require_version(ClusterVersion::V4, "changing a renewal").await?;
     Box::pin(record_deadline(call, season, until_ms, until_ms)).await?;
     let unsold = &Box::pin(concessions::unsold(app, season)).await?;
 

@@ -4,7 +4,7 @@
 //! - It dies, or the queue is full, in the middle of a season: each renewal records its latest email, so the next round
 //!   goes on with the others. An email that was queued but not recorded is repeated with the same Message-ID.
 //! - A deadline is extended: its reminder is due again, for the new deadline.
-//! - A cluster is upgraded, or was down for long: an email that is more than two days late is not sent.
+//! - The servers were down for long: an email that is more than two days late is not sent.
 
 use api_base::problem::Problem;
 use api_domain::owner::{StoredOrder, buyer_email};

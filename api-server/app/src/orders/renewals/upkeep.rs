@@ -1,8 +1,8 @@
 //! Holds the further dates of renewals that lack them, and starts `next_date.rs` or `season_end.rs` after a cancellation.
 //!
-//! API servers of release 0.2.0 hold only a renewal's first date, also while newer ones run beside them. An offer or a
-//! change that was interrupted leaves the lead without parts too. The server that reconciles the lead's shard looks for
-//! such leads while the season can be renewed. It stores no progress, since a lead with parts is done.
+//! An offer or a change that was interrupted leaves the lead without parts, and stored data has renewals that were
+//! offered with only their first date. The server that reconciles the lead's shard looks for such leads while the season
+//! can be renewed. It stores no progress, since a lead with parts is done.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -49,7 +49,7 @@ pub fn run(app: &App, stop: &CancellationToken) -> BoxFuture<'static, ()> {
     })
 }
 
-/// The first round begins as soon as this server reconciles the shard, since a server of 0.2.0 may have had it before.
+/// The first round begins as soon as this server reconciles the shard, since the previous one may have left work.
 async fn run_rounds(app: &App, shard: ShardId) {
     loop {
         app.reconciled_shards.until_on_duty(shard).await;
