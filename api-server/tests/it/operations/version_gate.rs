@@ -2,7 +2,8 @@
 
 use std::sync::{Arc, Mutex};
 
-use api_server::version_gate::{OldShard, VersionGate};
+use futures_util::FutureExt as _;
+use rowlock_api_server::version_gate::{OldShard, VersionGate};
 use rowlock_client::transport::{Broken, Carried, Feed, Status, Transport};
 use rowlock_client::{Client, Config};
 use rowlock_proto::version::ClusterVersion;
@@ -136,7 +137,7 @@ async fn silent_shard_lets_the_server_start_and_is_checked_at_its_first_answer()
         gate.wait(&[]).await.unwrap();
 
         let mut checking = Box::pin(gate.check_silent_shards());
-        assert!(futures_util::FutureExt::now_or_never(&mut checking).is_none());
+        assert!(checking.as_mut().now_or_never().is_none());
 
         shards.answer_at(1, version);
         assert_eq!(checking.await, expected);
