@@ -1,4 +1,4 @@
-//! Migrates a cluster to TLS while it sells, by the steps in docs/operate/upgrades.md.
+//! Migrates a cluster to TLS while it sells, by the steps in docs/operate/security.md.
 
 use rowlock_testing::{Process, Signal};
 
