@@ -66,8 +66,7 @@ async fn forget_buyer(
     }
 
     let key = Request::of_erasure(purchase.named().id).key();
-    if erasure == Erasure::WithAccount && pending_changes::is_decided_by_root(app, purchase).await?
-    {
+    if erasure == Erasure::WithAccount && purchase.is_decided_by_root() {
         let begins = purchase.begin_forgetting_buyer(pending_changes::decision(key));
         pending_changes::carry_out(app, purchase.root().id, begins, key).await?;
     } else {
