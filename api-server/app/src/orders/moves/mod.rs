@@ -17,7 +17,7 @@ use api_base::i18n::Language;
 use api_base::problem::Problem;
 use api_base::time;
 use api_domain::movements;
-use api_domain::moves::{move_onto, moved_from};
+use api_domain::moves::{moved_from, moved_to};
 use api_domain::order::Order;
 use api_domain::owner::{Owner, StoredOrder, buyer_email};
 use api_domain::places::place_count;
@@ -207,12 +207,12 @@ impl Move<'_> {
             return Ok(());
         }
 
-        let detail = match move_onto(&self.old, self.new.id) {
-            Some(_) => "the tickets were moved to this booking already",
-            None => {
-                "an interrupted move has sold the new booking without taking back the old tickets; \
-                 if the visitor still has both, refund one of them"
-            }
+        let returns = moved_to(&self.old, &self.old.ledger);
+        let detail = if returns.iter().any(|link| link.order == self.new.id.reference()) {
+            "the tickets were moved to this booking already"
+        } else {
+            "an interrupted move has sold the new booking without taking back the old tickets; \
+             if the visitor still has both, refund one of them"
         };
         conflict(ErrorCode::BookingStateConflict, detail)
     }
