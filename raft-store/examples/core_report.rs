@@ -21,6 +21,7 @@ use rowlock_core::{Config, RecordKey, State};
 use rowlock_proto::ids::{EventId, RequestKey, SeatMapHash, UserId, VenueId};
 use rowlock_proto::seat_map::{Category, Row, Seat, SeatMap, Section, Shape};
 use rowlock_proto::shard::{ShardId, hash64, mix64};
+use rowlock_proto::version::ClusterVersion;
 use rowlock_raft_store::engine::rocks::RocksEngine;
 use rowlock_raft_store::engine::{Batch, Engine as _};
 use rowlock_raft_store::keys::{self, Generation, Space};
@@ -92,6 +93,12 @@ struct Core {
 }
 
 impl Core {
+    fn new() -> Outcome<Self> {
+        let mut core = Self { state: State::new(Config::default()), index: 0 };
+        core.apply(CommandKind::RaiseVersion { version: ClusterVersion::NEWEST.number() })?;
+        Ok(core)
+    }
+
     fn apply(&mut self, kind: CommandKind) -> Outcome<Reply> {
         self.index += 1;
         let command =
@@ -199,7 +206,7 @@ fn disk_bytes(state: &State, wanted: impl Fn(RecordKey) -> bool) -> Outcome<u64>
 
 /// Returns the disk space of events that nobody has bought from, all of one map, which is counted too.
 fn untouched_bytes(map: SeatMapHash) -> Outcome<u64> {
-    let mut core = Core { state: State::new(Config::default()), index: 0 };
+    let mut core = Core::new()?;
     let bytes = hall().encode()?;
     core.apply(CommandKind::PutSeatMapPart { map, part: 0, parts: 1, data: bytes })?;
     for number in 0..UNTOUCHED {
@@ -212,7 +219,7 @@ fn untouched_bytes(map: SeatMapHash) -> Outcome<u64> {
 /// Returns the memory of a seat in a sold-out event, and of a booking with its indexes, in bytes. To be called first
 /// in a process: memory that was freed before would be reused, and not be counted.
 fn memory(map: SeatMapHash) -> Outcome<serde_json::Value> {
-    let mut core = Core { state: State::new(Config::default()), index: 0 };
+    let mut core = Core::new()?;
     let data = hall().encode()?;
     core.apply(CommandKind::PutSeatMapPart { map, part: 0, parts: 1, data })?;
     let mut events = (1..).map(|number: u32| EventId(u128::from(mix64(number.into())) << 64 | 9));
@@ -257,7 +264,7 @@ fn memory_report() -> Outcome<serde_json::Value> {
 /// A waiting room with a million entries, of which every tenth leaves before the draw.
 fn queue_report(map: SeatMapHash) -> Outcome<serde_json::Value> {
     let event = EventId(77);
-    let mut core = Core { state: State::new(Config::default()), index: 0 };
+    let mut core = Core::new()?;
     let bytes = hall().encode()?;
     core.apply(CommandKind::PutSeatMapPart { map, part: 0, parts: 1, data: bytes })?;
     core.on_sale(event, map)?;
@@ -348,7 +355,7 @@ fn main() -> Outcome<()> {
         println!("{}", memory(map)?);
         return Ok(());
     }
-    let mut core = Core { state: State::new(Config::default()), index: 0 };
+    let mut core = Core::new()?;
     core.apply(CommandKind::PutSeatMapPart { map, part: 0, parts: 1, data: bytes })?;
     let mut spent = Duration::ZERO;
     let untouched = untouched_bytes(map)?;

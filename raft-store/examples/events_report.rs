@@ -13,6 +13,7 @@ use rowlock_core::{Config, RecordKey, State};
 use rowlock_proto::ids::{EventId, RequestKey, SeatMapHash, UserId, VenueId};
 use rowlock_proto::seat_map::{Category, Row, Seat, SeatMap, Section, Shape};
 use rowlock_proto::shard::{ShardId, mix64};
+use rowlock_proto::version::ClusterVersion;
 use rowlock_raft_store::engine::rocks::RocksEngine;
 use rowlock_raft_store::engine::{Batch, Engine as _};
 use rowlock_raft_store::keys::{self, Generation, Space};
@@ -119,6 +120,8 @@ impl Core {
         let map = SeatMapHash(Sha256::digest(&data).into());
         let state = State::new(Config::default());
         let mut core = Self { state, map, index: 0, requests: 0, events: 0 };
+        let version = ClusterVersion::NEWEST.number();
+        core.apply(SYSTEM, CommandKind::RaiseVersion { version })?;
         core.apply(SYSTEM, CommandKind::PutSeatMapPart { map, part: 0, parts: 1, data })?;
         Ok(core)
     }

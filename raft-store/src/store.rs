@@ -39,8 +39,7 @@ use crate::state_machine::StateMachine;
 
 /// Version of the identity row.
 const VERSION: u8 = 2;
-/// Version without an incarnation. Such a row is not upgraded: its groups' memberships have no incarnations either, and
-/// an earlier build can still open the store.
+/// Version without an incarnation. Such a row is not upgraded: its groups' memberships have no incarnations either.
 const VERSION_LEGACY: u8 = 1;
 const NODE_ROW_VERSION: u8 = 1;
 /// Smallest random id for a replica that joins later. Such ids are far above those of founding members, and still exact

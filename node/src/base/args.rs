@@ -63,8 +63,9 @@ pub struct Args {
     /// Create the shards whose first replica is on this node. Safe to pass at every start.
     #[arg(long)]
     pub bootstrap: bool,
-    /// Cluster version at which a new cluster begins, if all its nodes support it. A lower one allows rollback to an
-    /// earlier release. It has no effect on a cluster that has data.
+    /// Cluster version at which a new cluster begins, if all its nodes support it. Version 4 allows a rollback to the
+    /// previous release. Below it, API servers wait for `rowctl upgrade finalize --minimum`. It has no effect on a cluster
+    /// that has data.
     #[arg(
         long,
         value_name = "VERSION",

@@ -4,6 +4,9 @@
 //! its data directory first, so an earlier program no longer starts there. It also names the version in each handshake:
 //! a node that does not support it is refused, and any other begins to require it too before it accepts a frame. So
 //! data of a version travels only between nodes that require it.
+//!
+//! A node requires [`ClusterVersion::MINIMUM`] from its start, whatever the versions of its shards. So every peer that
+//! passes the handshake supports that version, and no other code has to ask.
 
 use std::collections::BTreeSet;
 use std::{fmt, io};
@@ -31,7 +34,7 @@ pub(crate) struct Versions {
 }
 
 impl Versions {
-    /// `in_force` are the versions of the replicas that the node has at its start.
+    /// Requires the minimum version, and those `in_force` in the replicas that the node has at its start.
     pub(crate) fn open(
         supported: ClusterVersion,
         initial: ClusterVersion,
@@ -41,8 +44,9 @@ impl Versions {
         let required = watch::Sender::new(store.load()?.check(supported)?);
         // A shard that begins late must not raise a cluster whose other shards have data.
         let initial = in_force.iter().copied().fold(initial.min(supported), Ord::min);
+
         let versions = Self { supported, initial, required, store };
-        versions.require(in_force.last().copied().unwrap_or_default())?;
+        versions.require(in_force.iter().copied().fold(ClusterVersion::MINIMUM, Ord::max))?;
         Ok(versions)
     }
 

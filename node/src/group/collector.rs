@@ -5,7 +5,7 @@
 //! - A proposal is lost, or a page can't be read: the next pass finds the accounts again.
 //! - Leaders change or restart more often than a pass takes: a walk begins at a random account, so none is starved.
 //! - The disk is slow: the walk has a task of its own, and does not delay the sweeper.
-//! - The cluster version is 1, which lacks the command: nothing is read.
+//! - The shard is below the minimum cluster version, and may refuse the command: nothing is read until it is raised.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -73,7 +73,7 @@ impl Collector {
 
     /// Returns the stamp that a command would get, or `None` if this node can't collect in the group now.
     fn stamp_ms(&self, group: &Group) -> Option<u64> {
-        if !group.is_leader() || group.state().version() < ClusterVersion::V2 {
+        if !group.is_leader() || group.state().version() < ClusterVersion::MINIMUM {
             return None;
         }
         self.clock.stamp_ms(self.clock.now(), &group.nodes())

@@ -327,7 +327,7 @@ impl Service {
         Ok(())
     }
 
-    /// Refuses a cluster version that any node does not support.
+    /// Refuses a cluster version above the minimum unless all nodes support it.
     async fn require_version(&self, version: ClusterVersion) -> Result<(), Status> {
         // A restore often follows the start of the nodes at once, and they may still be connecting.
         const CONNECT_WAIT_MAX: Duration = Duration::from_secs(20);

@@ -14,7 +14,7 @@ use rowlock_raft_store::state_machine::StateHandle;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status};
 
-use super::legacy::EarlierApiServers;
+use super::earlier_api_servers::EarlierApiServers;
 use super::service::serve;
 use super::status::{blocking, replica};
 use crate::base::clock::Clock;

@@ -15,8 +15,8 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status};
 
+use super::earlier_api_servers::EarlierApiServers;
 use super::feeds::FeedMessage;
-use super::legacy::EarlierApiServers;
 use super::status::no_replica;
 use super::{RaftThread, command, reply};
 use crate::base::meta::{CurrentMap, Map, Replica, Shard};

@@ -13,7 +13,6 @@ use openraft::ReadPolicy;
 use rowlock_proto::failure::FailureCode;
 use rowlock_proto::v1::change_request::Change;
 use rowlock_proto::v1::{self, ClusterRecord, LookRequest};
-use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, ShardId};
 use tokio::time::timeout;
 use tonic::{Code, Request, Response, Status};
@@ -201,9 +200,7 @@ impl Service {
 
                 // Only the first record places a new cluster's replicas by zone. An operator's change that comes before
                 // the record keeper's has to do that too.
-                if group.state().version() >= ClusterVersion::V2 {
-                    off_thread(&mut next, move |next| record::observe(next, &polled.zones)).await?;
-                }
+                off_thread(&mut next, move |next| record::observe(next, &polled.zones)).await?;
             }
 
             let node = self.decide(change, &mut next).await?;
@@ -285,7 +282,7 @@ impl Service {
             | Change::RepairAutomatically(v1::RepairNode { node, stores }) => {
                 let map = Map { record: next.clone(), ..Map::clone(&self.map.borrow()) };
                 let mut map = self.poll_without(&map, NodeId(*node)).await;
-                map.stores.insert(self.here.node, Some(self.integrity.store_health()));
+                map.stores.insert(self.here.node, self.integrity.store_health());
 
                 repair::check_fork(&map, NodeId(*node)).map_err(Status::failed_precondition)?;
                 repair::check_peers(&map, NodeId(*node), |node| self.is_up(node))

@@ -1,6 +1,6 @@
 //! The `Presence` service: the API servers that have announced themselves to this node.
 //!
-//! An announcement costs the same however many servers run, unless it comes from a server of 0.2.0, which gets them all.
+//! An announcement costs the same however many servers run.
 
 mod roster;
 
@@ -93,12 +93,9 @@ impl Service {
 
     /// Records an announcement, and returns its answer.
     pub fn answer(&self, mut server: v1::ApiServer, now: Instant) -> v1::ApiServers {
-        let mut servers = self.lock();
-        let Some(request) = server.fleet.take() else {
-            servers.add(server, Vec::new(), now);
-            return servers.list(now);
-        };
+        let request = server.fleet.take().unwrap_or_default();
 
+        let mut servers = self.lock();
         servers.add(server, request.consumers, now);
         let fleet = servers.fleet(request.known_roster, now);
         v1::ApiServers { servers: Vec::new(), fleet: Some(fleet) }

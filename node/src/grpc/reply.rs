@@ -57,7 +57,7 @@ fn retry(retry: Retry, map: &Map) -> v1::Retry {
         Retry::WrongNode => (Kind::WrongNode, None, 0),
         Retry::Overloaded { after_ms } => (Kind::Overloaded, None, after_ms),
         Retry::Unavailable { after_ms } => (Kind::Unavailable, None, after_ms),
-        // Earlier clients know only the flag `down`. It tells them that the call had no effect, and to give up soon.
+        // The flag `down` tells clients that the call had no effect, and to give up soon.
         Retry::Down | Retry::DiskLow | Retry::Sealed => {
             (Kind::Unavailable, None, NO_LEADER_RETRY_MS)
         }

@@ -7,7 +7,7 @@
 //! or its leaders are drained.
 //!
 //! If all nodes that answer have `--leaders-together`, `placement::gather` chooses the leaders in place of the record.
-//! A single node without the flag, such as one of an earlier release, makes all nodes follow the record. Nodes that
+//! A single node without the flag makes all nodes follow the record. Nodes that
 //! briefly disagree can't pass a shard back and forth: one that has handed a shard over on request does not ask for it
 //! while its own choice of leader stays the same.
 

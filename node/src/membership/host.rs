@@ -317,12 +317,12 @@ impl Bootstrap {
         }
     }
 
-    /// Returns the highest cluster version to which all nodes agree. Nodes without a replica of this shard count too,
-    /// since all others would refuse them if they did not support it.
+    /// Returns the cluster version at which the shard begins. All nodes must agree to one above the minimum. Those without
+    /// a replica of this shard count too, since all others would refuse them if they did not support it.
     async fn await_version(&self) -> Option<ClusterVersion> {
         let mut version = self.versions.initial;
         for &node in &self.others {
-            if version > ClusterVersion::V1 {
+            if version > ClusterVersion::MINIMUM {
                 let remote = self.transports.get(node)?.await_handshake().await;
                 version = version.min(remote.version_initial);
             }
@@ -331,18 +331,15 @@ impl Bootstrap {
     }
 
     /// Begins the group from a snapshot that has its version. An entry after the first would not do: after a crash
-    /// between the two, another leader could not tell a new shard from one of an earlier release.
+    /// between the two, another leader could not tell a new shard from one with stored data of an old version.
     async fn begin(
         &self,
         version: ClusterVersion,
         members: BTreeMap<u64, ReplicaLocation>,
     ) -> anyhow::Result<()> {
-        let raft = self.group.raft();
-        if version == ClusterVersion::V1 && !raft.is_initialized().await? {
-            return Ok(raft.initialize(members).await?);
-        }
-
         self.versions.require(version).context("record the cluster version")?;
+
+        let raft = self.group.raft();
         let receiver = self.group.state().receive_snapshot();
         let (vote, snapshot) = receiver.empty_as_bootstrap(version, members)?;
         raft.install_full_snapshot(vote, snapshot).await?;

@@ -71,7 +71,7 @@ fn read(path: &Path) -> anyhow::Result<Option<Token>> {
 /// Unpacks a token into the data directory, where it is found from then on.
 pub fn unpack(path: &Path, data: &Path) -> anyhow::Result<Token> {
     let given = read(path)?;
-    // Earlier releases wrote the file in place, so a crash could leave it empty.
+    // Stored directories may have an empty file, left by a crash while it was written in place.
     let stored_path = data.join(TOKEN);
     let is_empty = fs::metadata(&stored_path).is_ok_and(|file| file.len() == 0);
     let stored = if is_empty { None } else { read(&stored_path)? };

@@ -62,7 +62,7 @@ pub(crate) async fn poll_peers(before: &Map, groups: &Groups, peers: &Peers) -> 
             // The address may belong to another cluster by now, whose record must not enter this map.
             Ok(reply) if reply.cluster != cluster || reply.node != id.0 => {}
             Ok(reply) => {
-                now.stores.insert(id, reply.store);
+                now.stores.extend(reply.store.map(|health| (id, health)));
                 now.zones.insert(id, reply.zone);
                 now.reached.extend(reply.reached);
                 now.leaders_together.extend(reply.leaders_together.then_some(id));

@@ -12,7 +12,6 @@
 //! - A whole zone is down: no shard gets more replicas in one zone than it has, so with three zones nothing moves.
 //! - No other node is up and free: nothing changes.
 //! - A shard has no majority without the node: nothing changes, since its disk may have the only copy of a write.
-//! - An upgrade is not finalised: nothing changes, since earlier programs would drop the mark.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -20,7 +19,6 @@ use std::time::Duration;
 use rowlock_proto::NodeId;
 use rowlock_proto::placement::{is_leaving, most_in_one_zone, plan};
 use rowlock_proto::v1::ClusterRecord;
-use rowlock_proto::version::ClusterVersion;
 use tokio::time::Instant;
 
 use crate::base::meta::Map;
@@ -57,8 +55,6 @@ impl Silences {
 /// Reason why the replicas of a dead node stay where they are.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Obstacle {
-    #[error("the upgrade is not finalised")]
-    Version,
     #[error("shard {0} has no majority without it")]
     NoMajority(usize),
     #[error("no other node is up that could take its replica of shard {0}")]
@@ -67,11 +63,8 @@ pub enum Obstacle {
     Zone(usize),
 }
 
-/// Returns the record in which `node` is dead, and has no replicas. `version` is that of the record's shard.
-pub fn rebuild(map: &Map, version: ClusterVersion, node: u64) -> Result<ClusterRecord, Obstacle> {
-    if version < ClusterVersion::V2 {
-        return Err(Obstacle::Version);
-    }
+/// Returns the record in which `node` is dead, and has no replicas.
+pub fn rebuild(map: &Map, node: u64) -> Result<ClusterRecord, Obstacle> {
     let down: BTreeSet<u64> = map.down();
     for (number, shard) in map.shards.iter().enumerate() {
         let up = shard.replicas.iter().filter(|it| !down.contains(&it.node.0)).count();

@@ -6,7 +6,7 @@
 //!
 //! Invariants:
 //! - A cluster without zones and without a dead node never gets a record by itself.
-//! - Nothing is written under cluster version 1, or before all shards have begun: a record ends bootstrap and restore.
+//! - Nothing is written before all shards have begun: a record ends bootstrap and restore.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +15,6 @@ use std::time::Duration;
 use prometheus_client::metrics::counter::Counter;
 use prost::Message as _;
 use rowlock_proto::v1::ClusterRecord;
-use rowlock_proto::version::ClusterVersion;
 use rowlock_types::CommandKind;
 use tokio::time::Instant;
 use tonic::Status;
@@ -57,7 +56,6 @@ impl RecordKeeper {
 
             let map = Arc::clone(&self.map.borrow());
             let epoch = map.record.epoch;
-            let version = group.state().version();
 
             let look = (group.term(), Instant::now());
             let overdue = self.rebuild_after.map(|after| silences.overdue(&map, look, after));
@@ -75,7 +73,7 @@ impl RecordKeeper {
                 continue;
             }
 
-            if version >= ClusterVersion::V2 && has_news(&map) {
+            if has_news(&map) {
                 let mut next = map.record.clone();
                 let zones = map.zones.clone();
                 let observed =
@@ -89,7 +87,7 @@ impl RecordKeeper {
                     );
                 }
             } else if let Some(node) = dead {
-                match tokio::task::spawn_blocking(move || rebuild(&map, version, node)).await {
+                match tokio::task::spawn_blocking(move || rebuild(&map, node)).await {
                     Ok(Ok(next)) => {
                         if matches!(propose(&group, epoch, &next).await, Ok(true)) {
                             written_epoch = epoch + 1;

@@ -1,11 +1,17 @@
 //! Raises the cluster version of a shard.
 //!
 //! A leader raises a shard's version in three steps (`raise`): it checks that all nodes are up and support the
-//! version, requires it, and proposes the entry. The code handles these failures:
-//! - A node is rolled back, or an earlier program joins, after the check: its handshake is refused, so the entry never
-//!   reaches it.
+//! version, requires it, and proposes the entry. Up to [`ClusterVersion::MINIMUM`] only the last step is left, since
+//! every node requires that version from its start. The shard's majority is then enough.
+//!
+//! The code handles these failures:
+//! - A node is down during a raise to the minimum: it gets the entry, or a snapshot with the version, when it returns.
+//! - A node is rolled back to the previous release after that raise: that release supports the minimum, and starts.
+//! - A node returns or joins with a program that lacks the version, even after the check: its handshake is refused, so
+//!   the entry never reaches it.
 //! - A connection was opened before the leader required the version: it carries no further frame (`net/peer.rs`).
-//! - The leader crashes before the entry is committed: the shard keeps its version, and the call can be repeated.
+//! - The leader crashes or has no majority before the entry is committed: the outcome is unknown, and the call can be
+//!   repeated.
 //! - The disk can't record the version: nothing is proposed, and the handshakes that name it are refused.
 
 use std::collections::BTreeSet;
@@ -72,7 +78,7 @@ pub(crate) async fn raise(
     Ok(())
 }
 
-/// Requires `version` if all `others` connect within `wait_max` and support it. Every program supports version 1.
+/// Requires `version` if all `others` connect within `wait_max` and support it.
 pub(crate) async fn require_of(
     versions: &Versions,
     transports: &Transports,
@@ -80,9 +86,11 @@ pub(crate) async fn require_of(
     version: ClusterVersion,
     wait_max: Duration,
 ) -> Result<(), Error> {
-    if version == ClusterVersion::V1 {
+    // This node has required the minimum since its start, so a node that lacks it can never connect.
+    if version <= ClusterVersion::MINIMUM {
         return Ok(());
     }
+
     let checks = others.into_iter().map(|node| check_node(transports, node, version, wait_max));
     let reasons: Vec<String> = join_all(checks).await.into_iter().filter_map(Result::err).collect();
     if !reasons.is_empty() {

@@ -30,7 +30,7 @@ use crate::net::access::Access;
 /// A thread that has done nothing for this long is stuck.
 pub const SILENCE_MAX: Duration = Duration::from_secs(60);
 pub const BEAT_INTERVAL: Duration = Duration::from_secs(1);
-/// The parameter of /readyz that also waits for the replicas. Earlier releases ignore it, so one probe fits all images.
+/// The parameter of /readyz that also waits for the replicas.
 const CAUGHT_UP: &str = "caught-up";
 const CATCH_UP_WAIT_MAX: Duration = Duration::from_millis(800);
 

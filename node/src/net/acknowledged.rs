@@ -15,7 +15,7 @@ use super::transport::Appended;
 #[derive(Clone, Copy, Debug)]
 pub struct Acknowledged {
     index: u64,
-    /// The follower's mark when that stream began. Earlier releases have none.
+    /// The follower's mark when that stream began, if this node remembers one.
     mark: Option<v1::StoreMark>,
 }
 

@@ -14,8 +14,8 @@
 //! - *an empty disk under an old id*: no member whose vote counts sends requests to it, and since it learns of no
 //!   members, it sends none itself;
 //! - *a replacement* is named by the entry that makes it a member;
-//! - *an update from builds without incarnations*: their stores and members have [`Incarnation::LEGACY`]. Their frames
-//!   and handshakes carry that value, and no new store gets it.
+//! - *stored data from before incarnations*: such stores and members have [`Incarnation::LEGACY`]. Their frames and
+//!   handshakes carry that value, and no new store gets it.
 //!
 //! The handshake (`check_incarnation`) enforces the same rule earlier, and reports a violation to the operator. Only
 //! the handshake keeps a wiped node from bootstrapping a group again.

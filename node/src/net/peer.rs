@@ -8,7 +8,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures_util::{Stream, StreamExt as _, stream};
-use rowlock_proto::failure::{FailureCode, legacy};
+use rowlock_proto::failure::FailureCode;
 use rowlock_proto::v1::raft_client::RaftClient;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, v1};
@@ -22,7 +22,6 @@ use tonic::{Code, Streaming};
 use super::framed::{Framed, Side};
 use super::handshake::{LocalNode, Memberships, RemoteNode, check_incarnation};
 use super::{MESSAGE_BYTES_MAX, QUEUE_MAX, WINDOW_BYTES, next_batch};
-use crate::base::version::too_old;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
@@ -250,7 +249,7 @@ impl Peer {
         let mut required = self.here.versions.watch_required();
         let outgoing = Outgoing { queue, announced, required: required.clone() };
 
-        let (mut answers, hello) = match self.connect(announced, outgoing).await {
+        let (mut answers, hello) = match self.connect(outgoing).await {
             Ok(opened) => opened,
             Err(ended) => return ended,
         };
@@ -322,11 +321,7 @@ impl Peer {
     }
 
     /// Opens a connection that sends `outgoing` after the handshake. Returns it with the node's hello.
-    async fn connect(
-        &self,
-        announced: ClusterVersion,
-        outgoing: Outgoing,
-    ) -> Result<(Answers, Option<v1::Hello>), Ended> {
+    async fn connect(&self, outgoing: Outgoing) -> Result<(Answers, Option<v1::Hello>), Ended> {
         let hello = v1::FrameBatch { hello: Some(self.hello()), frames: Vec::new() };
         let has_frames = match self.open_framed(&hello).await? {
             FramedAttempt::Open(framed, hello) => {
@@ -353,7 +348,7 @@ impl Peer {
             }
             Ok((answers, hello)) => Ok((Answers::Grpc(answers), hello)),
             Err(status) if status.code() == Code::FailedPrecondition => {
-                Err(Ended::Refused(self.explain(&status, announced)))
+                Err(Ended::Refused(self.explain(&status)))
             }
             Err(status) => Err(Ended::by(&status)),
         }
@@ -380,16 +375,11 @@ impl Peer {
     }
 
     /// Describes the other node's refusal of this one.
-    fn explain(&self, refusal: &tonic::Status, required: ClusterVersion) -> v1::RefusedNode {
-        let reason = if legacy::is_refusal_by_version_1(refusal, required) {
-            too_old(self.there, ClusterVersion::V1, required)
-        } else {
-            refusal.message().to_owned()
-        };
+    fn explain(&self, refusal: &tonic::Status) -> v1::RefusedNode {
         let is_wiped = FailureCode::of(refusal) == Some(FailureCode::NodeWiped);
         v1::RefusedNode {
             node: self.there.0,
-            reason,
+            reason: refusal.message().to_owned(),
             wiped_node: is_wiped.then_some(self.here.node.0),
         }
     }

@@ -184,13 +184,11 @@ pub fn encode_vote(request: &VoteRequest<TypeConfig>) -> Bytes {
     wire.encode_to_vec().into()
 }
 
-/// A node before 0.3.0 does not say which leader handed over to it. Its request counts as authorised by `own_vote`, the
-/// leader that the receiver follows. Otherwise that leader's lease would make the handover fail.
-pub fn decode_vote(body: Bytes, own_vote: Vote) -> Result<VoteRequest<TypeConfig>, Error> {
+pub fn decode_vote(body: Bytes) -> Result<VoteRequest<TypeConfig>, Error> {
     let wire = WireVoting::decode(body)?;
     let mut request = VoteRequest::new(vote(wire.vote)?, wire.last_log.map(log_id_of));
     request.leadership_transfer_from =
-        wire.leadership_transfer.then(|| wire.transfer_from.map_or(own_vote, vote_of));
+        wire.transfer_from.filter(|_| wire.leadership_transfer).map(vote_of);
     Ok(request)
 }
 

@@ -3,7 +3,6 @@
 //! Must not: be used by the node itself, or have decoders of its own.
 
 use bytes::Bytes;
-use rowlock_raft_store::types::Vote;
 use rowlock_types::Command;
 
 use crate::grpc;
@@ -32,7 +31,7 @@ pub fn raft_message(bytes: &[u8]) -> Result<bool, String> {
     };
     let append = |body| Some(wire::encode_append(&wire::decode_append(body).ok()?));
     let appended = |body| Some(wire::encode_appended(&wire::decode_appended(body).ok()?));
-    let vote = |body| Some(wire::encode_vote(&wire::decode_vote(body, Vote::new(1, 1)).ok()?));
+    let vote = |body| Some(wire::encode_vote(&wire::decode_vote(body).ok()?));
     let voted = |body| Some(wire::encode_voted(&wire::decode_voted(body).ok()?));
     let transfer = |body| Some(wire::encode_transfer(&wire::decode_transfer(body).ok()?));
     let transferred = |body| Some(wire::encode_transferred(&wire::decode_transferred(body).ok()?));

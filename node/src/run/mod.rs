@@ -375,7 +375,8 @@ impl Core {
             Box::new(identity.clone()),
             &groups.versions(),
         );
-        let versions = Arc::new(versions.context("read the cluster version")?);
+        let versions =
+            Arc::new(versions.context("read or record the cluster version in `node.json`")?);
 
         let witness = Arc::new(Witness::new(
             Arc::clone(&store),

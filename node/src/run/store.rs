@@ -118,7 +118,7 @@ fn open(config: &Config, map: &Map) -> anyhow::Result<Opened> {
     Ok(Opened { store: Arc::new(store), starts, suspension: None })
 }
 
-/// Returns true if the record is about an earlier store. After a rollback, a release that ignores it can repair the node.
+/// Returns true if the record is about a store that has been replaced since.
 fn was_replaced(recorded: &Suspension, on_disk: &store::Config) -> bool {
     let found = Store::check(on_disk).ok().flatten();
     found.zip(recorded.incarnation).is_some_and(|(found, doubted)| found.0 != doubted)

@@ -170,7 +170,7 @@ impl Rules {
     /// The shard has a journal of requests with several steps.
     ///
     /// Earlier versions have none. Only a query asks, so that it can refuse instead of reporting that a request has
-    /// taken no step.
+    /// taken no step. API servers of the previous release, which sell until the shard is raised, then send no steps.
     #[inline]
     pub(crate) fn has_request_journal(self) -> bool {
         self.0 >= ClusterVersion::V3

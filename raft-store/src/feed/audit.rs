@@ -13,8 +13,7 @@
 //! them and a restart continues from them.
 //!
 //! A restore keeps a copy of each head, since the changes before it are in no feed of the new cluster. The copies are
-//! chain rows under slot numbers that no event has. Programs of cluster version 1 carry such rows along without reading
-//! them, so a restore can write them under any version.
+//! chain rows under slot numbers that no event has. No rule reads them, so a restore can write them under any version.
 //!
 //! After a division, an event's earlier changes are in the feeds of other shards than its own. So every new shard gets
 //! a row for each old shard and each restore so far, and an event's slot selects among them.

@@ -9,8 +9,7 @@
 //!
 //! A replica that installs a snapshot has not applied the entries before it, and takes over what the sender remembers.
 //!
-//! Invariant: all that is recorded here was committed. The rows may lag, or be left behind by an earlier release that
-//! does not update them, without ever becoming wrong.
+//! Invariant: all that is recorded here was committed. The rows may lag without ever becoming wrong.
 
 use openraft::EntryPayload as Payload;
 use rowlock_proto::shard::ShardId;

@@ -13,8 +13,8 @@
 //!
 //! Invariants:
 //! - A snapshot's rows and its meta come from one view, so they reflect the same log index.
-//! - From cluster version 3, a replica also gets the changes that named consumers have yet to acknowledge. Otherwise
-//!   replacing all replicas in turn would lose them. Earlier programs refuse such chunks.
+//! - A replica also gets the changes that named consumers have yet to acknowledge. Otherwise replacing all replicas in
+//!   turn would lose them.
 //! - Memory is bounded by a chunk on either side.
 //! - The receiver indexes the rows as they arrive (`index.rs`), so installing reads no user.
 //! - Install is atomic: one synced batch switches generation, applied record and the log's start. A crash before it
@@ -38,9 +38,8 @@ use openraft::RaftSnapshotBuilder;
 pub(crate) use rebuild::rebuild;
 pub use receive::{Received, SnapshotReceiver};
 use rowlock_core::RecordKey;
-use rowlock_core::codec::{self, ConsumersRecord, VersionRecord};
+use rowlock_core::codec::{self, ConsumersRecord};
 use rowlock_proto::shard::ShardId;
-use rowlock_proto::version::ClusterVersion;
 use tokio::sync::oneshot;
 
 use crate::engine::fault::Fault;
@@ -153,12 +152,6 @@ impl BuiltSnapshot {
 
     /// Returns the position of the slowest consumer for which the feed is still kept.
     fn feed_floor_to_send(&mut self) -> Result<Option<u64>, Error> {
-        let version = self.record(RecordKey::Version)?;
-        let version = version.map(|bytes| VersionRecord::decode(&bytes)).transpose()?;
-        if version.unwrap_or_default() < ClusterVersion::V3 {
-            return Ok(None);
-        }
-
         let Some(record) = self.record(RecordKey::Consumers)? else { return Ok(None) };
         let positions = ConsumersRecord::decode(&record)?
             .by_name

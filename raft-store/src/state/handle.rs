@@ -86,12 +86,7 @@ impl StateHandle {
 
     /// Returns the money that bookings gave to other bookings, or got from them. Reads all cold events from disk.
     pub fn shares(&self) -> Result<Shares, residency::Error> {
-        // Earlier versions have no shares.
-        if self.version() < ClusterVersion::V3 {
-            Ok(Shares::default())
-        } else {
-            self.group.shares()
-        }
+        self.group.shares()
     }
 
     /// Returns the digest by which replicas are compared. Flushes, and reads the whole state from disk.

@@ -5,9 +5,8 @@
 //! changed, and a *stamp* with the same position. An index whose stamp differs from the applied record is built again.
 //!
 //! The code handles these cases:
-//! - The store is of an earlier release: it has no stamp, and the index is built at the first start.
-//! - An earlier release has applied entries or installed a snapshot since: the stamp is behind. It has deleted the
-//!   replica: the index and the stamp are in the range that it deleted.
+//! - The stored data was last written without an index: the stamp is missing or behind, and the index is built at the
+//!   start.
 //! - The node crashes while the index is built: the first batch deletes the stamp, and only the last writes it.
 //! - A snapshot arrives: its rows are indexed on the way, under its generation. The batch that installs it writes the
 //!   stamp. Until then, its index rows are orphans, which are deleted with its other rows.

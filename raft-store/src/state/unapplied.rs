@@ -6,7 +6,7 @@
 //!
 //! The code handles these failures:
 //! - The replica opens, applies more, and crashes: the opening has deleted the mark.
-//! - An earlier program, which ignores the mark, has applied more: a mark behind the state counts as none.
+//! - The stored data has more entries applied than the mark says: a mark behind the state counts as none.
 //! - The mark is lost or damaged: the whole log is in doubt, as after a crash.
 
 use rowlock_proto::shard::ShardId;

@@ -1,7 +1,7 @@
 //! Small files with one protobuf message and its checksum.
 //!
-//! The checksum is a protobuf field with a number that no message uses, so earlier releases read these files and skip
-//! it. It comes first, so that it is still there if the file is cut short.
+//! The checksum is a protobuf field with a number that no message uses, so the file is still that message. It comes
+//! first, so that it is still there if the file is cut short.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -21,7 +21,7 @@ pub fn write_checked(data: &Path, name: &str, message: &impl Message) -> io::Res
     write_synced(data, &data.join(name), &bytes)
 }
 
-/// Reads such a file, or one without a checksum from an earlier release. Returns `None` if there is none.
+/// Reads such a file, or a stored one that has no checksum yet. Returns `None` if there is none.
 pub fn read_checked<M: Message + Default>(data: &Path, name: &str) -> io::Result<Option<M>> {
     let path = data.join(name);
     let bytes = match std::fs::read(&path) {

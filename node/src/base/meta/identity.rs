@@ -43,7 +43,7 @@ pub struct Identity {
 impl Identity {
     fn of(config: &Config) -> Self {
         Self {
-            format: ClusterVersion::V1.number(),
+            format: ClusterVersion::MINIMUM.number(),
             cluster: config.cluster.to_string(),
             node: config.node.0,
             nodes: config.peers.0.keys().map(|node| node.0).collect(),

@@ -64,8 +64,8 @@ pub struct Map {
     pub shards: Vec<Shard>,
     /// True if the others refuse this node because it was removed. The map is then outdated.
     pub is_shut_out: bool,
-    /// Health of the stores of the other nodes that answered the last poll. `None`: the node's program does not say.
-    pub stores: BTreeMap<NodeId, Option<StoreHealth>>,
+    /// Health of the stores of the other nodes that answered the last poll.
+    pub stores: BTreeMap<NodeId, StoreHealth>,
     /// Zones of this node and of those that answered the last poll. Empty: the node has none.
     pub zones: BTreeMap<NodeId, String>,
     /// Nodes that those nodes reach in turn.
@@ -195,8 +195,7 @@ impl Map {
 
     /// Returns the other nodes that report their replica of the shard as damaged.
     pub(crate) fn damaged_nodes(&self, shard: ShardId) -> BTreeSet<NodeId> {
-        let is_damaged = |health: &StoreHealth| health.damaged_shards.contains(&shard.0);
-        let stores = self.stores.iter().filter(|(_, it)| it.as_ref().is_some_and(is_damaged));
+        let stores = self.stores.iter().filter(|(_, it)| it.damaged_shards.contains(&shard.0));
         stores.map(|(&node, _)| node).collect()
     }
 

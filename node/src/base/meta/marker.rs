@@ -1,7 +1,7 @@
 //! A small fact that an operator records at one node, and that outlives restarts.
 //!
-//! It is a file in the data directory rather than replicated state, so it works under every cluster version, is in no
-//! backup, and is ignored by earlier programs.
+//! It is a file in the data directory rather than replicated state, so it works under every cluster version and is in no
+//! backup.
 
 use std::fs::{self, File};
 use std::io;

@@ -1,7 +1,6 @@
 //! Keeps a leader from overwriting entries that this replica knows to be committed.
 //!
-//! The handshake finds most forks. This check also covers leaders of earlier releases, and forks that begin while the
-//! two nodes are connected.
+//! The handshake finds most forks. This check also covers those that begin while the two nodes are connected.
 
 use rowlock_proto::NodeId;
 use rowlock_raft_store::engine::doubt::Doubt;

@@ -18,7 +18,6 @@ use futures_util::future::{BoxFuture, MaybeDone, maybe_done};
 use futures_util::stream::{self, FuturesUnordered};
 use futures_util::{FutureExt as _, Stream, StreamExt as _};
 use openraft::EntryPayload;
-use openraft::async_runtime::WatchReceiver as _;
 use openraft::raft::{AppendEntriesRequest, AppendResult};
 use rowlock_proto::failure::FailureCode;
 use rowlock_proto::v1::frame::Kind;
@@ -438,8 +437,7 @@ async fn handle_request(group: &Group, kind: Kind, body: Bytes) -> Result<Option
             wire::encode_transferred(&answer.map_err(|error| error.to_string())?)
         }
         Kind::Vote | Kind::PreVote => {
-            let own_vote = raft.server_metrics().borrow_watched().vote;
-            let request = wire::decode_vote(body, own_vote).map_err(|error| error.to_string())?;
+            let request = wire::decode_vote(body).map_err(|error| error.to_string())?;
             let answer = if kind == Kind::Vote {
                 raft.vote(request).await
             } else {

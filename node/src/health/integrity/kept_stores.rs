@@ -1,7 +1,7 @@
 //! Earlier stores of this node, which a repair has replaced.
 //!
 //! Each is in a directory `store.kept-N` that is laid out like a data directory, so `rowctl backup create
-//! --from-survivor --node-data` reads it. Earlier releases ignore these names.
+//! --from-survivor --node-data` reads it.
 //!
 //! A store that may have sales of its own stays until an operator deletes it: one that forked, differed from the
 //! majority, was accepted with a loss, or was replaced from a peer that was. Any other is deleted after a week, once the
@@ -340,11 +340,7 @@ impl Integrity {
                     .is_some_and(|group| agreed.contains(&group.replica().0))
             }),
             is_disk_low: self.parts.store.disk_usage().level > Level::Normal,
-            has_peer_accepted_loss: map
-                .stores
-                .values()
-                .flatten()
-                .any(|peer| peer.accepted_loss_ms > 0),
+            has_peer_accepted_loss: map.stores.values().any(|peer| peer.accepted_loss_ms > 0),
         })
     }
 

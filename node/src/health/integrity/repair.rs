@@ -56,16 +56,10 @@ pub fn check_peers(
     node: NodeId,
     is_connected: impl Fn(NodeId) -> bool,
 ) -> Result<(), String> {
-    if let Some((old, _)) = map.stores.iter().find(|(_, health)| health.is_none()) {
-        return Err(format!(
-            "node {old} runs an earlier version, which can't take part in a repair: upgrade it first, or stop node \
-             {node} and run `rowctl node replace {node}`"
-        ));
-    }
     for shard in &map.shards {
         let voters: Vec<NodeId> = map.known_replicas(shard).iter().map(|it| it.node).collect();
         let wanted = map.wanted(shard.id);
-        let flaw = |peer: NodeId| match map.stores.get(&peer).and_then(Option::as_ref) {
+        let flaw = |peer: NodeId| match map.stores.get(&peer) {
             None => Some("does not answer"),
             Some(v1::StoreHealth { suspension: Some(suspension), .. }) => {
                 Some(if suspension.fork.is_some() {
@@ -108,7 +102,7 @@ fn fork_of(health: &v1::StoreHealth) -> Option<&v1::Fork> {
 
 /// Refuses to repair, replace or remove a node whose history has forked, until an operator has discarded that.
 pub(crate) fn check_fork(map: &Map, node: NodeId) -> Result<(), String> {
-    match map.stores.get(&node).and_then(Option::as_ref).and_then(fork_of) {
+    match map.stores.get(&node).and_then(fork_of) {
         Some(fork) if !fork.is_discarded => Err(format!(
             "node {node} has another history of shard {}, and may have the only record of some sales. Nothing was \
              changed. Save it first, as `rowctl doctor` says. Then run `{} --discard-fork`",
@@ -122,7 +116,7 @@ pub(crate) fn check_fork(map: &Map, node: NodeId) -> Result<(), String> {
 /// Refuses a repair that `node` orders by itself, unless nothing else is amiss among the nodes that answer.
 pub fn check_automatic(map: &Map, node: NodeId) -> Result<(), String> {
     for (peer, _) in map.others(node) {
-        let health = map.stores.get(&peer).and_then(Option::as_ref);
+        let health = map.stores.get(&peer);
         if health.and_then(fork_of).is_some() {
             return Err(format!("the history of node {peer} has forked"));
         }
@@ -144,7 +138,7 @@ pub fn check_automatic(map: &Map, node: NodeId) -> Result<(), String> {
 ///
 /// A suspended node lists its store in memory among `stores`, and that store's incarnation identifies the process.
 pub fn check_sender(map: &Map, node: NodeId, stores: &[u64]) -> Result<(), String> {
-    match map.stores.get(&node).and_then(Option::as_ref) {
+    match map.stores.get(&node) {
         Some(health) if health.suspension.is_some() && stores.contains(&health.incarnation) => {
             Ok(())
         }

@@ -4,8 +4,7 @@
 //! the copy reaches it again by writing. So each start has a random id, and a store is complete only if it knows the
 //! remembered start, and got at least as far in it.
 //!
-//! The list is a row of the store, and goes back with it. A release without marks adds no starts, and its writes only
-//! lengthen the last one.
+//! The list is a row of the store, and goes back with it.
 
 use anyhow::Context as _;
 use prost::Message;

@@ -137,7 +137,7 @@ impl Witness {
     }
 
     /// Returns the entries that the cluster is known to have committed in each shard. The peers' histories count too,
-    /// since a replica that began with an earlier release's snapshot knows nothing of the leaders before it.
+    /// since a replica that began with a stored snapshot without a history knows nothing of the leaders before it.
     pub(super) fn cluster_histories(&self) -> BTreeMap<ShardId, Vec<Committed>> {
         let mut histories = self.store.histories();
         let of_peers = self.peer_histories.lock().unwrap_or_else(PoisonError::into_inner);
@@ -270,7 +270,7 @@ impl Integrity {
         }
     }
 
-    /// Does nothing if the peer does not answer, refuses, or runs an earlier release.
+    /// Does nothing if the peer does not answer, or refuses.
     async fn exchange_marks(&self, peer: NodeId) {
         let witness = &self.parts.witness;
         let mut hello = self.parts.peers.hello(peer);

@@ -33,8 +33,8 @@ pub(crate) struct Cluster {
     dir: TempDir,
     event_cache_mib: u64,
     bootstrap: bool,
-    /// Nodes that agree only to shards that begin at cluster version 1.
-    pub(crate) at_version_1: Vec<u64>,
+    /// Nodes that agree only to shards that begin at a lower cluster version than the newest.
+    pub(crate) initial_versions: BTreeMap<u64, ClusterVersion>,
     /// Nodes that start with `--leaders-together`.
     pub(crate) leaders_together: Vec<u64>,
 }
@@ -71,7 +71,7 @@ impl Cluster {
             dir,
             event_cache_mib,
             bootstrap,
-            at_version_1: Vec::new(),
+            initial_versions: BTreeMap::new(),
             leaders_together: Vec::new(),
         };
         for (id, listener) in listeners.into_iter().filter(|&(id, _)| id <= running) {
@@ -93,11 +93,7 @@ impl Cluster {
             shards: SHARDS,
             replicas: u32::try_from(self.addrs.len().min(3)).unwrap(),
             bootstrap: self.bootstrap,
-            initial_version: if self.at_version_1.contains(&id) {
-                ClusterVersion::V1
-            } else {
-                ClusterVersion::NEWEST
-            },
+            initial_version: *self.initial_versions.get(&id).unwrap_or(&ClusterVersion::NEWEST),
             clock_bound: Duration::from_millis(250),
             disk: rowlock_node::config::DiskLimits::default(),
             event_cache_mib: self.event_cache_mib,

@@ -50,7 +50,7 @@ async fn leaders_stay_together_until_a_node_lacks_the_flag() {
     .await;
     assert_eq!(only_leader(&cluster).await, third);
 
-    // A node without the flag reports the same as one of an earlier release, and all nodes then follow the record.
+    // One node without the flag makes all nodes follow the record.
     cluster.leaders_together.retain(|&id| id != third);
     cluster.stop(third);
     cluster.restart(third);

@@ -18,7 +18,7 @@ pub(crate) fn hello() -> v1::Hello {
         cluster,
         from_node: 2,
         to_node: 1,
-        protocol: 1,
+        protocol: ClusterVersion::MINIMUM.number(),
         shards: SHARDS,
         replicas: 3,
         clock_bound_ms: 250,

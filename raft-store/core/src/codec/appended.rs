@@ -1,6 +1,6 @@
 //! The two ways in which records gain fields.
 //!
-//! A record that uses no newer field keeps its older version, byte for byte, so older nodes can read it. The newest
+//! A record that uses no newer field keeps its older version, byte for byte, so the previous release can read it. The newest
 //! part is never empty, so each record has only one encoding.
 //!
 //! ```text

@@ -28,8 +28,7 @@ impl Decode<()> for Kind<CommandKind> {
     }
 }
 
-/// Format version of a batch in which some commands are sent on behalf of a user. All other batches keep version 1,
-/// which older nodes can read.
+/// Format version of a batch in which some commands are sent on behalf of a user. All other batches keep version 1.
 const NAMED_VERSION: u8 = 2;
 
 /// Encodes a batch as `version:u8 stamp_ms count`, followed by the commands. If any command has a `by`, the version is

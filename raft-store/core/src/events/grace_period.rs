@@ -24,7 +24,8 @@
 //! - A duplicate of the request arrives after the revocation, or the reverse: it gets its first answer (`requests.rs`).
 //! - The request is repeated without its key: the deadline stays.
 //! - The request is repeated with its key, but without the grace period: it is refused, and does not cancel at once.
-//! - A program of version 1 follows the feed: it finds only `EventChanged`, and the command `cancel-event` at the end.
+//! - A consumer that knows no grace periods follows the feed: it finds only `EventChanged`, and the command
+//!   `cancel-event` at the end.
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{RequestKey, UserId};
@@ -58,7 +59,7 @@ impl Event {
         require(self.grace_period.is_none(), ErrorCode::SalePaused)
     }
 
-    /// Refuses to start the sale during a grace period, with a code that clients of version 1 know.
+    /// Refuses to start the sale during a grace period.
     pub(crate) fn check_sale_may_start(&self) -> Result<(), Refusal> {
         if self.grace_period.is_none() {
             return Ok(());

@@ -200,8 +200,8 @@ impl Context<'_> {
         Ok(Reply::Done)
     }
 
-    /// Reports an open attempt by repeating its `IntentAttached` in the feed, once. A new kind of change would stop the
-    /// auditors of earlier releases.
+    /// Reports an open attempt by repeating its `IntentAttached` in the feed, once. Stored audit chains hash that
+    /// change, so it can't become another kind.
     pub(crate) fn report_unresolved(
         &mut self,
         principal: UserId,

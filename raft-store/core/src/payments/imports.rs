@@ -126,7 +126,7 @@ impl Context<'_> {
         }
         let user = IMPORTED;
         self.outbox.note(ChangeKind::SeatsHeld { event, booking: id, user, seats, expires_ms });
-        // Released clients know no other tender for money that is in no drawer and at no provider.
+        // There is no other tender for money that is in no drawer and at no provider.
         let tender = if amount == 0 { Tender::Free } else { Tender::Invoice };
         let (reference, reason) = (number.to_owned(), IMPORTED_REASON.to_owned());
         let at_ms = self.outbox.clock.now_ms;

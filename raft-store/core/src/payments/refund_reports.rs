@@ -148,7 +148,7 @@ impl Context<'_> {
             });
         }
 
-        // A new kind of change would stop the auditors of earlier releases. To them, this one says what is left to pay.
+        // Stored audit chains hash this change, so it can't become another kind. It says what is left to pay.
         let owed = MoneyChange::RefundCut { booking: id, refund, amount };
         self.outbox.note(ChangeKind::Money(owed));
 

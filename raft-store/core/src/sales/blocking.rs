@@ -9,7 +9,7 @@
 //!   can.
 //! - Every refund gives another reason: beyond [`REASONS_MAX`] reasons, its places are blocked under a common reason.
 //! - Somebody types the reason of removed seats, or gives a removed seat another: from version 4, only a change of the
-//!   plan removes a seat, and only unblocking brings it back. Released clients restore removed seats that way.
+//!   plan removes a seat, and only unblocking brings it back.
 
 use std::sync::Arc;
 

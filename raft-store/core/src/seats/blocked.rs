@@ -1,7 +1,7 @@
 //! Seats and places that are blocked from sale, such as house seats, broken seats or seats behind a camera.
 //!
 //! Invariants: a blocked seat has no owner. Counts of blocked places are never 0, and never exceed their area's
-//! capacity. A removed seat is blocked, with the reason by which released clients recognise it.
+//! capacity. A removed seat is blocked, with a fixed reason.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -187,7 +187,7 @@ const fn is_expired(started_ms: u64, now_ms: u64) -> bool {
 }
 
 impl State {
-    /// Returns what this slot remembers of a request, or `None` before cluster version 3.
+    /// Returns what this slot remembers of a request, or `None` if the shard has no journal yet.
     pub fn request_progress(&self, id: RequestId) -> Option<RequestProgress> {
         let progress = |entry: &Entry| RequestProgress {
             applied: entry.steps.iter().map(|(step, _)| step.key).collect(),

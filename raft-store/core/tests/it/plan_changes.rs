@@ -198,7 +198,7 @@ fn seat_that_was_removed_before_version_4_stays_removed_until_it_is_unblocked() 
     replace(&mut world, map_bytes(4), &[2]).unwrap();
     assert_eq!(removed(&world), [1, 2]);
 
-    // Released clients restore a seat by unblocking it.
+    // Unblocking restores a removed seat.
     world.done(CommandKind::UnblockSeats { event: EVENT, seats: vec![1] });
     assert_eq!(removed(&world), [2]);
     world.held(2, EVENT, &[1]);

@@ -1,7 +1,7 @@
 //! Commands whose layout the table in `rowlock_types` cannot express. Frozen.
 //!
 //! When a command gained a field, it got a new tag. Commands that don't use the new field keep the old tag, so that
-//! older nodes can read them and their fingerprints stay the same. A command in a group has two tags.
+//! their stored fingerprints stay the same. A command in a group has two tags.
 
 use bincode::de::Decoder;
 use bincode::enc::Encoder;

@@ -1,8 +1,8 @@
 //! A snapshot carries the changes that named consumers have yet to acknowledge.
 //!
 //! These can go wrong: the changes are missing, at once or after a restart; a replica that got them can't pass them on;
-//! a crash leaves the new state without them; an aborted transfer leaves rows behind; an earlier program or a backup
-//! gets chunks that it can't read.
+//! a crash leaves the new state without them; an aborted transfer leaves rows behind; a backup gets chunks that it
+//! can't read.
 
 use std::sync::Arc;
 
@@ -33,8 +33,8 @@ fn open(engine: &MemEngine) -> Replica {
     Replica::open(Arc::new(engine.clone())).unwrap()
 }
 
-/// Returns a replica that has lived through the story at `version`, with a consumer at each position.
-async fn leader(version: u32, positions: &[u64]) -> Replica {
+/// Returns a replica that has lived through the story, with a consumer at each position.
+async fn leader(positions: &[u64]) -> Replica {
     let mut leader = open(&MemEngine::new());
     let register = |&position: &u64| {
         let name = format!("at-{position}");
@@ -44,7 +44,7 @@ async fn leader(version: u32, positions: &[u64]) -> Replica {
         let instead: Vec<CommandKind> = match index {
             OPENED_AT => {
                 let sale = sale().into_iter().map(|command| command.kind);
-                [CommandKind::RaiseVersion { version }].into_iter().chain(sale).collect()
+                [CommandKind::RaiseVersion { version: NEWEST }].into_iter().chain(sale).collect()
             }
             REGISTERED_AT => positions.iter().map(register).collect(),
             _ => Vec::new(),
@@ -81,7 +81,7 @@ fn unread(replica: &Replica) -> Vec<Change> {
 
 #[tokio::test]
 async fn unacknowledged_changes_outlive_replacing_every_replica_and_restarts() {
-    let mut replica = leader(NEWEST, &[POSITION + 9, POSITION]).await;
+    let mut replica = leader(&[POSITION + 9, POSITION]).await;
     let expected = unread(&replica);
     assert_eq!(expected.last().unwrap().revision, replica.state.progress().revision);
     for _ in 0..3 {
@@ -99,7 +99,7 @@ async fn unacknowledged_changes_outlive_replacing_every_replica_and_restarts() {
 
 #[tokio::test]
 async fn install_cut_at_any_step_never_leaves_the_state_without_its_changes() {
-    let mut leader = leader(NEWEST, &[POSITION]).await;
+    let mut leader = leader(&[POSITION]).await;
     let chunks = snapshot(&mut leader).await;
     for steps in 1.. {
         let engine = MemEngine::new();
@@ -123,7 +123,7 @@ async fn install_cut_at_any_step_never_leaves_the_state_without_its_changes() {
 
 #[tokio::test]
 async fn snapshot_that_is_aborted_or_lacks_its_feed_chunk_leaves_no_feed_rows() {
-    let chunks = snapshot(&mut leader(NEWEST, &[POSITION]).await).await;
+    let chunks = snapshot(&mut leader(&[POSITION]).await).await;
     assert_eq!(kinds(&chunks), [0, 1, 3, 2]);
     for places in [&[0, 1, 2][..], &[0, 1, 3], &[0, 1, 2, 2, 3]] {
         let engine = MemEngine::new();
@@ -134,9 +134,8 @@ async fn snapshot_that_is_aborted_or_lacks_its_feed_chunk_leaves_no_feed_rows() 
 }
 
 #[tokio::test]
-async fn feed_is_not_sent_before_version_3_or_without_a_consumer_or_to_a_backup() {
-    assert_eq!(kinds(&snapshot(&mut leader(2, &[POSITION]).await).await), [0, 1, 2]);
-    assert_eq!(kinds(&snapshot(&mut leader(NEWEST, &[]).await).await), [0, 1, 2]);
-    let (_, backup) = leader(NEWEST, &[POSITION]).await.state.save().unwrap();
+async fn feed_is_not_sent_without_a_consumer_or_to_a_backup() {
+    assert_eq!(kinds(&snapshot(&mut leader(&[]).await).await), [0, 1, 2]);
+    let (_, backup) = leader(&[POSITION]).await.state.save().unwrap();
     assert_eq!(kinds(&read_all(backup)), [0, 1, 2]);
 }

@@ -394,7 +394,7 @@ fn audit_finds_an_index_that_lacks_an_address() {
     assert_eq!(shard.state.audit().unwrap().len(), 1);
 }
 
-/// The check of the files opens the database without filters and partitions, as earlier releases do.
+/// The check of the files opens the database without filters and partitions.
 #[test]
 fn tables_with_filters_serve_reads_and_can_be_read_with_default_options() {
     let dir = tempfile::tempdir().unwrap();

@@ -6,14 +6,9 @@ use rowlock_node::grpc::presence::{AGE_MAX, SERVERS_MAX, Service, WARM_UP};
 use rowlock_proto::v1;
 use tokio::time::Instant;
 
-/// Returns an announcement of release 0.2.0.
-fn earlier(name: &str) -> v1::ApiServer {
-    v1::ApiServer { name: name.to_owned(), setup: "keys".to_owned(), ..Default::default() }
-}
-
-fn current(name: &str, known_roster: Option<v1::RosterVersion>) -> v1::ApiServer {
-    let fleet = v1::FleetRequest { consumers: Vec::new(), known_roster };
-    v1::ApiServer { fleet: Some(fleet), ..earlier(name) }
+fn announcement(name: &str, known_roster: Option<v1::RosterVersion>) -> v1::ApiServer {
+    let fleet = Some(v1::FleetRequest { consumers: Vec::new(), known_roster });
+    v1::ApiServer { name: name.to_owned(), setup: "keys".to_owned(), fleet, ..Default::default() }
 }
 
 /// A server named `reader` that follows the roster.
@@ -27,7 +22,7 @@ impl Reader {
     /// Returns a reader of a node that is warmed up, and knows no other server.
     fn new() -> Self {
         let (service, start) = (Service::default(), Instant::now());
-        service.answer(current("reader", None), start);
+        service.answer(announcement("reader", None), start);
         Self { service, version: v1::RosterVersion::default(), now: start + WARM_UP }
     }
 
@@ -36,7 +31,7 @@ impl Reader {
     }
 
     fn update(&mut self) -> v1::RosterUpdate {
-        let answer = self.add(current("reader", Some(self.version)));
+        let answer = self.add(announcement("reader", Some(self.version)));
         let update = answer.fleet.unwrap().roster.unwrap();
         self.version = update.version.unwrap();
         update
@@ -52,7 +47,7 @@ fn list_is_bounded_in_length_and_age() {
     let mut reader = Reader::new();
     for number in 0..SERVERS_MAX {
         reader.now += Duration::from_millis(1);
-        reader.add(current(&number.to_string(), None));
+        reader.add(announcement(&number.to_string(), None));
     }
 
     let servers = reader.service.list(reader.now).servers;
@@ -62,20 +57,16 @@ fn list_is_bounded_in_length_and_age() {
 }
 
 #[test]
-fn only_a_server_of_the_previous_release_gets_all_announcements() {
+fn answer_to_an_announcement_lists_no_servers() {
     let reader = Reader::new();
-    let answer = reader.add(earlier("old"));
-    assert_eq!((answer.servers.len(), answer.fleet), (2, None));
-    assert!(answer.servers.iter().all(|server| server.fleet.is_none()));
-
-    let answer = reader.add(current("new", None));
+    let answer = reader.add(announcement("new", None));
     let fleet = v1::FleetReply { setups: vec!["keys".to_owned()], has_roster: true, roster: None };
     assert_eq!(answer, v1::ApiServers { servers: Vec::new(), fleet: Some(fleet) });
 }
 
 #[test]
 fn node_gives_no_roster_until_it_can_have_heard_all_servers() {
-    let asking = current("a", Some(v1::RosterVersion::default()));
+    let asking = announcement("a", Some(v1::RosterVersion::default()));
     let fleet = Service::default().answer(asking, Instant::now()).fleet.unwrap();
     assert_eq!((fleet.has_roster, fleet.roster), (false, None));
 }
@@ -84,19 +75,19 @@ fn node_gives_no_roster_until_it_can_have_heard_all_servers() {
 fn reader_gets_only_the_entries_that_changed() {
     let mut reader = Reader::new();
     for name in ["a", "b", "c"] {
-        reader.add(earlier(name));
+        reader.add(announcement(name, None));
     }
     let update = reader.update();
     assert_eq!((update.is_whole, running(&update)), (true, vec!["a", "b", "c", "reader"]));
 
-    reader.add(earlier("a"));
+    reader.add(announcement("a", None));
     let update = reader.update();
     assert!(!update.is_whole && update.running.is_empty() && update.gone.is_empty());
 
     let consumers = vec![v1::ApiServerConsumer::default()];
     let fleet = Some(v1::FleetRequest { consumers, known_roster: None });
-    reader.add(v1::ApiServer { fleet, ..earlier("a") });
-    reader.add(v1::ApiServer { stopped: true, ..earlier("b") });
+    reader.add(v1::ApiServer { fleet, ..announcement("a", None) });
+    reader.add(v1::ApiServer { stopped: true, ..announcement("b", None) });
     let update = reader.update();
     assert_eq!(running(&update), ["a"]);
     assert_eq!(update.gone, ["b"]);
@@ -115,7 +106,7 @@ fn reader_with_a_foreign_or_very_old_version_gets_the_whole_roster() {
     assert!(reader.update().is_whole);
 
     for stopped in [false, true].repeat(1_100) {
-        reader.add(v1::ApiServer { stopped, ..current("a", None) });
+        reader.add(v1::ApiServer { stopped, ..announcement("a", None) });
     }
     let update = reader.update();
     assert_eq!((update.is_whole, running(&update)), (true, vec!["reader"]));
@@ -125,7 +116,7 @@ fn reader_with_a_foreign_or_very_old_version_gets_the_whole_roster() {
 fn setup_is_listed_while_any_server_with_it_runs() {
     let reader = Reader::new();
     let setups_after = |name: &str, setup: &str, stopped| {
-        let server = v1::ApiServer { setup: setup.to_owned(), stopped, ..current(name, None) };
+        let server = v1::ApiServer { setup: setup.to_owned(), stopped, ..announcement(name, None) };
         reader.add(server).fleet.unwrap().setups
     };
     assert_eq!(setups_after("a", "other", false), ["keys", "other"]);
@@ -138,7 +129,7 @@ fn setup_is_listed_while_any_server_with_it_runs() {
 fn fleet_of_500_is_listed_whole_while_it_is_replaced() {
     let mut reader = Reader::new();
     for number in 0..1_000 {
-        reader.add(current(&number.to_string(), None));
+        reader.add(announcement(&number.to_string(), None));
     }
     assert_eq!(reader.update().running.len(), 1_001);
     assert_eq!(reader.service.list(reader.now).servers.len(), 1_001);

@@ -8,7 +8,6 @@ use rowlock_node::membership::rebuild::{Obstacle, Silences, rebuild};
 use rowlock_node::membership::record;
 use rowlock_proto::NodeId;
 use rowlock_proto::v1::{ClusterNode, ClusterRecord, Placement, ShardMember, ShardMembers};
-use rowlock_proto::version::ClusterVersion;
 use tokio::time::Instant;
 
 const AFTER: Duration = Duration::from_secs(20);
@@ -34,7 +33,7 @@ fn map(zones: &str, down: &[u64]) -> Map {
 }
 
 fn rebuilt(zones: &str, down: &[u64]) -> Result<Vec<u64>, Obstacle> {
-    Ok(rebuild(&map(zones, down), ClusterVersion::NEWEST, 3)?.placements.remove(0).nodes)
+    Ok(rebuild(&map(zones, down), 3)?.placements.remove(0).nodes)
 }
 
 /// Looks at each map with its term, after its pause in seconds. Returns true if node 3 is overdue in the end.
@@ -70,22 +69,21 @@ fn replica_is_rebuilt_in_a_zone_that_the_shard_lacks() {
 }
 
 #[test]
-fn p10_nothing_is_rebuilt_without_a_fit_node_a_majority_or_a_finalised_upgrade() {
+fn p10_nothing_is_rebuilt_without_a_fit_node_or_a_majority() {
     assert_eq!(rebuilt("abcabc", &[3, 6]), Err(Obstacle::Zone(0)), "a whole zone is down");
     assert_eq!(rebuilt("abc", &[3]), Err(Obstacle::NoNode(0)));
     assert_eq!(rebuilt("abcc", &[3, 4]), Err(Obstacle::NoNode(0)));
     assert_eq!(rebuilt("abcabc", &[2, 3]), Err(Obstacle::NoMajority(0)));
     let mut map = map("abcc", &[3]);
-    assert_eq!(rebuild(&map, ClusterVersion::V1, 3), Err(Obstacle::Version));
     map.shards[0].index = None;
-    assert_eq!(rebuild(&map, ClusterVersion::NEWEST, 3), Err(Obstacle::NoMajority(0)));
+    assert_eq!(rebuild(&map, 3), Err(Obstacle::NoMajority(0)));
 }
 
 #[test]
 fn dead_node_that_returns_gets_its_share_again() {
     let mut before = map("abcc", &[3]);
     before.record.placements.push(Placement { nodes: vec![2, 1, 4] });
-    let mut after = rebuild(&before, ClusterVersion::NEWEST, 3).unwrap();
+    let mut after = rebuild(&before, 3).unwrap();
     let on_third = |record: &ClusterRecord| {
         record.placements.iter().filter(|it| it.nodes.contains(&3)).count()
     };

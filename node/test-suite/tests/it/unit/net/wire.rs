@@ -12,9 +12,9 @@ use rowlock_raft_store::types::{
     Entry, EntryPayload, LeaderId, LogId, Membership, TypeConfig, Vote,
 };
 
-/// Replica 2 asks for a vote in term 4, as release 0.2.0 writes it. Its log ends at [`LAST`].
+/// Replica 2 asks for a vote in term 4, as the previous release writes it. Its log ends at [`LAST`].
 const RELEASED_REQUEST: &[u8] = &[0x0a, 4, 8, 4, 16, 2, 0x12, 6, 8, 3, 16, 1, 24, 9];
-/// Release 0.2.0 appends this flag to a vote request after a leadership transfer.
+/// The previous release reads the leader of a handover only if the request has this flag.
 const RELEASED_TRANSFER_FLAG: &[u8] = &[0x18, 1];
 const LAST: LogId = LogId { leader_id: LeaderId { term: 3, node_id: 1 }, index: 9 };
 
@@ -26,16 +26,15 @@ fn vote_request(leadership_transfer_from: Option<Vote>) -> VoteRequest<TypeConfi
 fn plain_vote_request_has_the_released_bytes_and_overrides_no_lease() {
     assert_eq!(encode_vote(&vote_request(None)), RELEASED_REQUEST);
 
-    let decoded = decode_vote(RELEASED_REQUEST.into(), Vote::new_committed(3, 1));
+    let decoded = decode_vote(RELEASED_REQUEST.into());
     assert_eq!(decoded.unwrap(), vote_request(None));
 }
 
 #[test]
-fn handover_to_a_released_node_overrides_the_lease_of_the_receivers_leader() {
-    let leader = Vote::new_committed(3, 1);
+fn handover_that_names_no_leader_overrides_no_lease() {
     let body = [RELEASED_REQUEST, RELEASED_TRANSFER_FLAG].concat();
 
-    assert_eq!(decode_vote(body.into(), leader).unwrap(), vote_request(Some(leader)));
+    assert_eq!(decode_vote(body.into()).unwrap(), vote_request(None));
 }
 
 #[test]
@@ -43,14 +42,9 @@ fn handover_keeps_the_released_flag_and_names_its_own_leader() {
     let request = vote_request(Some(Vote::new_committed(3, 1)));
     let body = encode_vote(&request);
 
-    let field_that_released_nodes_skip: &[u8] = &[0x32, 6, 8, 3, 16, 1, 24, 1];
-    assert_eq!(
-        body,
-        [RELEASED_REQUEST, RELEASED_TRANSFER_FLAG, field_that_released_nodes_skip].concat()
-    );
-
-    let later_leader = Vote::new_committed(3, 3);
-    assert_eq!(decode_vote(body, later_leader).unwrap(), request);
+    let leader: &[u8] = &[0x32, 6, 8, 3, 16, 1, 24, 1];
+    assert_eq!(body, [RELEASED_REQUEST, RELEASED_TRANSFER_FLAG, leader].concat());
+    assert_eq!(decode_vote(body).unwrap(), request);
 }
 
 #[test]

@@ -48,10 +48,11 @@ fn required_version_is_the_format_and_a_later_one_is_refused_by_name() {
     let dir = tempfile::tempdir().unwrap();
     let (config, file) = (config(dir.path()), IdentityFile(dir.path().to_owned()));
     claim(&config, false).unwrap();
-    assert_eq!(read(dir.path()).unwrap().format, 1, "earlier programs still start");
-    file.save(ClusterVersion::V2).unwrap();
+    assert_eq!(read(dir.path()).unwrap().format, 4, "the previous release still starts");
+    file.save(ClusterVersion::NEWEST).unwrap();
     claim(&config, false).unwrap();
-    assert_eq!((read(dir.path()).unwrap().format, file.load().unwrap()), (2, ClusterVersion::V2));
+    assert_eq!(read(dir.path()).unwrap().format, 5);
+    assert_eq!(file.load().unwrap(), ClusterVersion::NEWEST);
     fs::write(dir.path().join(FILE), r#"{"format": 99}"#).unwrap();
     let error = format!("{:#}", anyhow::Error::from(claim(&config, false).unwrap_err()));
     assert!(error.contains("the data is of cluster version 99"), "{error}");
@@ -87,7 +88,7 @@ fn running_node_writes_a_lost_identity_again_with_its_latest_version() {
     let remembered = RememberedIdentity::read(dir.path()).unwrap();
 
     fs::remove_file(&path).unwrap();
-    remembered.save(ClusterVersion::V2).unwrap();
+    remembered.save(ClusterVersion::NEWEST).unwrap();
 
     let ways: [fn(&Path) -> std::io::Result<()>; 2] =
         [|path| fs::remove_file(path), |path| fs::write(path, "")];
@@ -96,7 +97,7 @@ fn running_node_writes_a_lost_identity_again_with_its_latest_version() {
         remembered.restore().unwrap();
 
         claim(&config, false).unwrap();
-        assert_eq!(read(dir.path()).unwrap().format, 2);
+        assert_eq!(read(dir.path()).unwrap().format, 5);
     }
 }
 

@@ -29,13 +29,13 @@ fn check(nodes: u64, discarded: &[u64], change: impl FnOnce(&mut Map)) -> Result
     let layout = Layout { cluster: ClusterId([0; 16]), shards: 2, replicas: 3, clock_bound_ms: 1 };
     let mut map = Map::of_record(layout, record(nodes, discarded));
     let health = |node| v1::StoreHealth { incarnation: node * 10, ..v1::StoreHealth::default() };
-    map.stores = (1..=nodes).map(|node| (NodeId(node), Some(health(node)))).collect();
+    map.stores = (1..=nodes).map(|node| (NodeId(node), health(node))).collect();
     change(&mut map);
     check_peers(&map, NodeId(1), |_| true)
 }
 
 fn second(map: &mut Map) -> &mut v1::StoreHealth {
-    map.stores.get_mut(&NodeId(2)).unwrap().as_mut().unwrap()
+    map.stores.get_mut(&NodeId(2)).unwrap()
 }
 
 #[test]
@@ -52,7 +52,6 @@ fn p3_repair_needs_a_healthy_majority_without_the_node() {
     refused(check(3, &[], |map| second(map).doubtful_shards.push(0)), "2 is halted, or differs");
     refused(check(3, &[], |map| second(map).empty_shards.push(1)), "2 has no data of it");
     refused(check(3, &[20], |_| {}), "2 is being repaired");
-    refused(check(3, &[], |map| drop(map.stores.insert(NodeId(2), None))), "earlier version");
     refused(check(2, &[], |_| {}), "1 healthy replicas of 2");
     refused(check(1, &[], |_| {}), "0 healthy replicas of 1");
 }

@@ -1,8 +1,7 @@
-//! Recognises API servers of earlier releases, which must be gone before the newest cluster version is finalised.
+//! Recognises API servers of the previous release, which must be gone before the newest cluster version is finalised.
 //!
-//! Up to release 0.2.0, each server asks every shard for the lease of the users' lists every few seconds, as
-//! `api-PID-RANDOM`. From cluster version 3 on, that name ends with the newest version that the server supports, as in
-//! `-v3`. A later server may never ask for that lease, so `rowctl` reads its release from its announcements.
+//! A server asks for the lease of the users' lists as `api-PID-RANDOM-vVERSION`, with the newest version that it
+//! supports. It may leave that lease to other servers and never ask, so `rowctl` also reads its announcements.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -60,10 +59,8 @@ fn pid_of(call: &v1::Call) -> Option<u32> {
     let Some(v1::consumer_command::Kind::Lease(lease)) = &consumer.kind else { return None };
 
     let (pid, rest) = lease.holder.strip_prefix("api-")?.split_once('-')?;
-    let (random, version) = match rest.split_once("-v") {
-        Some((random, number)) => (random, ClusterVersion::of(number.parse().ok()?)),
-        None => (rest, ClusterVersion::V2),
-    };
+    let (random, number) = rest.split_once("-v")?;
+    let version = ClusterVersion::of(number.parse().ok()?);
 
     let is_api_server = consumer.name == "user-lists" && random.len() == 16;
     pid.parse().ok().filter(|_| is_api_server && version < ClusterVersion::NEWEST)
