@@ -327,7 +327,7 @@ pub mod command {
         /// Orders that may be fraud.
         #[prost(message, tag = "420")]
         Risk(super::RiskCommand),
-        /// Changes to all bookings of a purchase, and season cards. Needs cluster version 4.
+        /// Changes to all bookings of a purchase, and season cards.
         #[prost(message, tag = "460")]
         Purchase(super::PurchaseCommand),
         #[prost(message, tag = "200")]
@@ -350,7 +350,7 @@ pub mod command {
         /// A named consumer of the shard's feed.
         #[prost(message, tag = "260")]
         Consumer(super::ConsumerCommand),
-        /// The queue of emails. Needs cluster version 3.
+        /// The queue of emails.
         #[prost(message, tag = "180")]
         Email(super::EmailCommand),
         #[prost(message, tag = "40")]
@@ -368,7 +368,7 @@ pub mod command {
     }
 }
 /// A command of a request that may arrive several times. It is skipped if another attempt has applied one with the same
-/// key or content, and refused with `request-finished` after `FinishRequest`. Needs cluster version 3.
+/// key or content, and refused with `request-finished` after `FinishRequest`.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RequestStep {
     /// 16 bytes: twelve bits of the call's slot, then 116 that all attempts share.
@@ -385,7 +385,7 @@ pub struct RequestStep {
     pub command: ::core::option::Option<::prost::alloc::boxed::Box<Command>>,
 }
 /// A command that is refused unless its booking is a live hold with no payment in progress. A repeat of one that was
-/// applied is answered as usual. Needs cluster version 3.
+/// applied is answered as usual.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct IfHeld {
     /// If set, a hold with other contents is refused with `booking-state-conflict`.
@@ -395,8 +395,7 @@ pub struct IfHeld {
     #[prost(message, optional, boxed, tag = "2")]
     pub command: ::core::option::Option<::prost::alloc::boxed::Box<Command>>,
 }
-/// An exchange that may give a date of a paid season ticket seats that other seasons keep. Sellers only. Needs cluster
-/// version 4.
+/// An exchange that may give a date of a paid season ticket seats that other seasons keep. Sellers only.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct WithSharedSeats {
     /// The channels of those seasons.
@@ -414,7 +413,7 @@ pub struct HoldContents {
     #[prost(message, optional, tag = "2")]
     pub buyer: ::core::option::Option<Buyer>,
 }
-/// Stores the outcome of a request for a day, unless it has one. Needs cluster version 3.
+/// Stores the outcome of a request for a day, unless it has one.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct FinishRequest {
     #[prost(bytes = "bytes", tag = "1")]
@@ -423,7 +422,6 @@ pub struct FinishRequest {
     #[prost(bytes = "bytes", tag = "2")]
     pub outcome: ::prost::bytes::Bytes,
 }
-/// Needs cluster version 3.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GetRequest {
     #[prost(bytes = "bytes", tag = "1")]
@@ -447,7 +445,7 @@ pub struct SetBuyer {
     #[prost(message, optional, tag = "2")]
     pub buyer: ::core::option::Option<Buyer>,
 }
-/// Like `SetBuyer`, for sellers, with a choice for the tickets. Needs cluster version 3.
+/// Like `SetBuyer`, for sellers, with a choice for the tickets.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CorrectBuyer {
     #[prost(bytes = "bytes", tag = "1")]
@@ -466,7 +464,7 @@ pub struct BookingAccess {
     /// Key of the request for new codes that raised `link_version`, if one did.
     #[prost(bytes = "bytes", tag = "2")]
     pub link_key: ::prost::bytes::Bytes,
-    /// The last four replaced codes of each ticket, from cluster version 3 on.
+    /// The last four replaced codes of each ticket. Stored data of cluster versions 1 and 2 has none.
     #[prost(message, repeated, tag = "3")]
     pub replacements: ::prost::alloc::vec::Vec<Replacement>,
     /// The buyer's email address was deleted.
@@ -693,8 +691,7 @@ pub struct NoteAccountAddress {
     #[prost(string, tag = "2")]
     pub email: ::prost::alloc::string::String,
 }
-/// Changes descriptive data, which the cluster stores and never interprets. The caller checks who may do so. Needs cluster
-/// version 2.
+/// Changes descriptive data, which the cluster stores and never interprets. The caller checks who may do so.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SetAttributes {
     #[prost(message, optional, tag = "1")]
@@ -754,8 +751,7 @@ pub struct AttributePatch {
 }
 /// Takes over orders that another system sold: at most 200, with 1,000 tickets in all. Each order is imported whole or
 /// not at all, and once: its number is its key. It becomes a direct sale of the user whose id is the text
-/// `rowlock-imported`, with the number as the reference of its first receipt. Needs the cluster's own principal, and
-/// cluster version 2.
+/// `rowlock-imported`, with the number as the reference of its first receipt. Needs the cluster's own principal.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ImportOrders {
     #[prost(bytes = "bytes", tag = "1")]
@@ -1013,7 +1009,7 @@ pub struct CancelEvent {
     pub event: ::prost::bytes::Bytes,
 }
 /// Stops all sales now, and cancels the event after `grace_ms` (a day at most). Meanwhile a published event reads as
-/// paused. Needs cluster version 2.
+/// paused.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ScheduleCancellation {
     #[prost(bytes = "bytes", tag = "1")]
@@ -1046,8 +1042,7 @@ pub struct EndSales {
     #[prost(bytes = "bytes", tag = "1")]
     pub event: ::prost::bytes::Bytes,
 }
-/// Sets the time at which the sale ends by itself; 0: none. From cluster version 2 on, this is the end of the online
-/// sale, and a later time reopens a sale that the clock has ended.
+/// Sets the time at which the online sale ends by itself; 0: none. A later time reopens a sale that the clock has ended.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SetSaleEnd {
     #[prost(bytes = "bytes", tag = "1")]
@@ -1055,7 +1050,7 @@ pub struct SetSaleEnd {
     #[prost(uint64, tag = "2")]
     pub ends_ms: u64,
 }
-/// Sets the time at which the desk stops selling; 0: when the event is over. Needs cluster version 2.
+/// Sets the time at which the desk stops selling; 0: when the event is over.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SetDeskSaleEnd {
     #[prost(bytes = "bytes", tag = "1")]
@@ -1064,7 +1059,7 @@ pub struct SetDeskSaleEnd {
     pub ends_ms: u64,
 }
 /// Changes the event's date like `UpdateEvent`, and names the new period of each day of its capacities, which depends on
-/// the time zone. Refused unless the event still has the date `from_ms` and these days. Needs cluster version 2.
+/// the time zone. Refused unless the event still has the date `from_ms` and these days.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RescheduleEvent {
     #[prost(bytes = "bytes", tag = "1")]
@@ -1227,7 +1222,7 @@ pub struct UnredeemTicket {
     pub place: u32,
 }
 /// The visitor leaves and may come back. Unlike after `UnredeemTicket`, the ticket stays used for refunds, exchanges and
-/// transfers. `seen_ms` is the time by an offline door's own clock; 0: now. Needs cluster version 2.
+/// transfers. `seen_ms` is the time by an offline door's own clock; 0: now.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CheckOutTicket {
     #[prost(bytes = "bytes", tag = "1")]
@@ -1301,7 +1296,7 @@ pub struct BlockPlaces {
     pub reason: ::prost::alloc::string::String,
 }
 /// Gives an event the seat map `to` if it still has `from`, and blocks the `removed` seats. Every seat, area and category
-/// must keep its index. Needs cluster version 3.
+/// must keep its index.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ReplaceMap {
     #[prost(bytes = "bytes", tag = "1")]
@@ -1356,7 +1351,7 @@ pub struct RegisterUser {
     #[prost(message, optional, tag = "2")]
     pub doc: ::core::option::Option<User>,
 }
-/// Creates a guest or a friend. The name is unique like an email address, and has a space. Needs cluster version 3.
+/// Creates a guest or a friend. The name is unique like an email address, and has a space.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AddUser {
     #[prost(bytes = "bytes", tag = "1")]
@@ -1521,15 +1516,15 @@ pub mod money_command {
         /// For a sold booking, by the cluster itself only. If there is another paper with the same `place`, that one stays.
         #[prost(message, tag = "20")]
         KeepPaper(super::Paper),
-        /// For a sold booking, by the cluster itself only. Needs cluster version 2.
+        /// For a sold booking, by the cluster itself only.
         #[prost(message, tag = "275")]
         RecordRefund(super::LostRefund),
-        /// For a sold booking, by the cluster itself only. Both need cluster version 2.
+        /// For a sold booking, by the cluster itself only.
         #[prost(message, tag = "310")]
         RefundBooking(super::RefundBooking),
         #[prost(message, tag = "311")]
         SettleAtDesk(super::SettleAtDesk),
-        /// The steps of a move, by the cluster itself only. All need cluster version 3. These two are for the new booking:
+        /// The steps of a move, by the cluster itself only. These two are for the new booking:
         #[prost(message, tag = "160")]
         BeginMove(super::MovePlan),
         #[prost(message, tag = "161")]
@@ -1547,7 +1542,7 @@ pub mod money_command {
         /// Reports that nobody has finished this payment attempt. The feed repeats its IntentAttached, once.
         #[prost(uint32, tag = "169")]
         ReportUnresolved(u32),
-        /// The steps of an order for several dates. All need cluster version 3. These are for its first booking, the lead:
+        /// The steps of an order for several dates. These are for its first booking, the lead:
         #[prost(message, tag = "170")]
         BeginOrder(super::BeginOrder),
         /// Records that all parts have joined this attempt. Only then can it be paid.
@@ -1563,13 +1558,13 @@ pub mod money_command {
         JoinOrder(super::JoinOrder),
         #[prost(message, tag = "174")]
         SettlePart(super::SettlePart),
-        /// For the giving booking, and then for the taking one. By the cluster itself only. Needs cluster version 4.
+        /// For the giving booking, and then for the taking one. By the cluster itself only.
         #[prost(message, tag = "470")]
         ShiftChargeback(super::ChargebackShift),
-        /// Like `begin_move`, for a hold whose price is lowered. Needs cluster version 4.
+        /// Like `begin_move`, for a hold whose price is lowered.
         #[prost(message, tag = "471")]
         BeginReducedMove(super::BeginReducedMove),
-        /// Records that a refund is pending at the provider, or has failed there. Needs cluster version 4.
+        /// Records that a refund is pending at the provider, or has failed there.
         #[prost(message, tag = "472")]
         ReportRefund(super::RefundReport),
     }
@@ -1681,7 +1676,7 @@ pub struct Ledger {
     pub tax_overlap: u64,
     #[prost(message, repeated, tag = "6")]
     pub shares: ::prost::alloc::vec::Vec<LedgerShare>,
-    /// One for each refund that was decided under cluster version 3 or later.
+    /// One for each refund. Refunds that were stored under cluster versions 1 and 2 have none.
     #[prost(message, repeated, tag = "160")]
     pub refund_details: ::prost::alloc::vec::Vec<RefundDetail>,
     /// The move onto this booking, and those away from it.
@@ -1794,7 +1789,7 @@ pub struct SeasonDate {
     #[prost(bytes = "bytes", repeated, tag = "7")]
     pub cards: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
 }
-/// Holds one date of a season ticket for `user`, at these prices by category. Sellers only. Needs cluster version 3.
+/// Holds one date of a season ticket for `user`, at these prices by category. Sellers only.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct HoldForSeason {
     #[prost(bytes = "bytes", tag = "1")]
@@ -1815,7 +1810,7 @@ pub struct HoldForSeason {
     #[prost(message, optional, tag = "8")]
     pub date: ::core::option::Option<SeasonDate>,
 }
-/// Sets the parts of a season ticket's lead, and its cards if it has none. Sellers only. Needs cluster version 3.
+/// Sets the parts of a season ticket's lead, and its cards if it has none. Sellers only.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LinkSeason {
     #[prost(bytes = "bytes", tag = "1")]
@@ -1842,7 +1837,7 @@ pub struct SeasonOptions {
     #[prost(string, repeated, tag = "2")]
     pub shared_channels: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
-/// HoldForSeason with options. The event inside `hold` is ignored. Sellers only. Needs cluster version 4.
+/// HoldForSeason with options. The event inside `hold` is ignored. Sellers only.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct HoldForSeasonWith {
     #[prost(bytes = "bytes", tag = "1")]
@@ -1852,7 +1847,7 @@ pub struct HoldForSeasonWith {
     #[prost(message, optional, tag = "3")]
     pub options: ::core::option::Option<SeasonOptions>,
 }
-/// Gives each place of an unpaid date of a season ticket a ticket type and a price. Sellers only. Needs cluster version 4.
+/// Gives each place of an unpaid date of a season ticket a ticket type and a price. Sellers only.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SetSeasonTypes {
     #[prost(bytes = "bytes", tag = "1")]
@@ -1860,7 +1855,7 @@ pub struct SetSeasonTypes {
     #[prost(message, repeated, tag = "2")]
     pub types: ::prost::alloc::vec::Vec<TypedPrice>,
 }
-/// Changes one date of an unpaid renewal. A lead must then be linked again. Sellers only. Needs cluster version 4.
+/// Changes one date of an unpaid renewal. A lead must then be linked again. Sellers only.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AmendSeasonHold {
     #[prost(bytes = "bytes", tag = "1")]
@@ -2505,7 +2500,7 @@ pub struct Booking {
     pub channel: ::prost::alloc::string::String,
     /// Refund policy for places that the customer gives back; missing: none can be given back.
     #[prost(message, optional, tag = "344")]
-    pub refund_policy: ::core::option::Option<crate::v1::RefundPolicy>,
+    pub refund_policy: ::core::option::Option<RefundPolicy>,
     /// Amount that a payment provider charged for it, whatever became of the money since.
     #[prost(uint64, tag = "345")]
     pub charged: u64,
@@ -2527,7 +2522,7 @@ pub struct Booking {
     /// Missing unless a link or a code has ended.
     #[prost(message, optional, tag = "170")]
     pub access: ::core::option::Option<BookingAccess>,
-    /// Missing before cluster version 4, and until a change or a season card is recorded.
+    /// Missing until a change or a season card is recorded.
     #[prost(message, optional, boxed, tag = "460")]
     pub purchase: ::core::option::Option<::prost::alloc::boxed::Box<PurchaseRecord>>,
     /// Only the root of a purchase has one.
@@ -2832,7 +2827,7 @@ pub struct GetBooking {
     pub booking: ::prost::bytes::Bytes,
     #[prost(uint64, tag = "2")]
     pub locator: u64,
-    /// With an id, asks for the answer `booking_with_event`. Nodes of earlier releases answer `booking` all the same.
+    /// With an id, asks for the answer `booking_with_event`.
     #[prost(bool, tag = "3")]
     pub with_event: bool,
 }
@@ -2915,7 +2910,7 @@ pub struct SeatEntry {
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ShardStats {}
-/// Asks for the cluster version in force in a shard. A node that refuses this query as malformed has version 1.
+/// Asks for the cluster version in force in a shard.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GetClusterVersion {}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3330,7 +3325,6 @@ pub struct Blocked {
     pub seats: ::prost::alloc::vec::Vec<BlockedSeats>,
     #[prost(message, repeated, tag = "2")]
     pub places: ::prost::alloc::vec::Vec<BlockedPlaces>,
-    /// Nodes before 0.3.0 leave it out. For them, the reason "removed from the plan" marks a removed seat.
     #[prost(message, optional, tag = "3")]
     pub removed: ::core::option::Option<RemovedSeats>,
 }
@@ -3700,7 +3694,7 @@ pub struct AuditHead {
     pub origin_revisions: ::prost::alloc::vec::Vec<u64>,
 }
 /// Asks for the idempotency key of the request that created a venue or an event, or that last transferred a ticket.
-/// `subject` is its id. Keys are stored from cluster version 2 on.
+/// `subject` is its id. Stored data of cluster version 1 has no keys.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GetRequestKey {
     #[prost(bytes = "bytes", tag = "1")]
@@ -4375,7 +4369,6 @@ pub mod terms_command {
         SetTicketTypes(super::SetTicketTypes),
         #[prost(message, tag = "17")]
         SetTaxes(super::SetTaxes),
-        /// These three need cluster version 2.
         #[prost(message, tag = "312")]
         SetAdditionalTaxes(super::SetAdditionalTaxes),
         #[prost(message, tag = "313")]
@@ -4499,7 +4492,7 @@ pub struct SetWaivableFees {
     #[prost(bytes = "bytes", tag = "1")]
     pub event: ::prost::bytes::Bytes,
     #[prost(message, repeated, tag = "2")]
-    pub fees: ::prost::alloc::vec::Vec<crate::v1::Fee>,
+    pub fees: ::prost::alloc::vec::Vec<Fee>,
     #[prost(uint32, repeated, tag = "3")]
     pub waived: ::prost::alloc::vec::Vec<u32>,
 }
@@ -4533,13 +4526,71 @@ pub struct SetLimits {
     #[prost(message, optional, tag = "2")]
     pub limits: ::core::option::Option<Limits>,
 }
+/// A charge on top of the prices of places.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Fee {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// Indexes into the map's categories; none: all.
+    #[prost(uint32, repeated, tag = "5")]
+    pub categories: ::prost::alloc::vec::Vec<u32>,
+    #[prost(oneof = "fee::Kind", tags = "2, 3, 4, 6")]
+    pub kind: ::core::option::Option<fee::Kind>,
+}
+/// Nested message and enum types in `Fee`.
+pub mod fee {
+    #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Kind {
+        /// Minor units for each place.
+        #[prost(uint64, tag = "2")]
+        PerPlace(u64),
+        /// Minor units, once for a booking with any such place.
+        #[prost(uint64, tag = "3")]
+        PerBooking(u64),
+        /// Hundredths of a percent of what the places cost after the discount, rounded half up.
+        #[prost(uint32, tag = "4")]
+        Share(u32),
+        /// The same, rounded to what can be charged in the currency.
+        #[prost(uint32, tag = "6")]
+        RoundedShare(u32),
+    }
+}
 /// Sets the fees from now on; existing bookings keep theirs.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SetFees {
     #[prost(bytes = "bytes", tag = "1")]
     pub event: ::prost::bytes::Bytes,
     #[prost(message, repeated, tag = "2")]
-    pub fees: ::prost::alloc::vec::Vec<crate::v1::Fee>,
+    pub fees: ::prost::alloc::vec::Vec<Fee>,
+}
+/// Rules by which customers may give places back on their own.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RefundPolicy {
+    /// Places can be given back until this long before the event's date.
+    #[prost(uint64, tag = "1")]
+    pub notice_ms: u64,
+    /// Fee that is kept each time that places are given back; never more than they cost.
+    #[prost(oneof = "refund_policy::Fee", tags = "2, 3, 4, 5")]
+    pub fee: ::core::option::Option<refund_policy::Fee>,
+}
+/// Nested message and enum types in `RefundPolicy`.
+pub mod refund_policy {
+    /// Fee that is kept each time that places are given back; never more than they cost.
+    #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Fee {
+        /// Minor units for each place.
+        #[prost(uint64, tag = "2")]
+        PerPlace(u64),
+        /// Minor units, whatever their number.
+        #[prost(uint64, tag = "3")]
+        PerBooking(u64),
+        /// Hundredths of a percent of what they cost, rounded half up.
+        #[prost(uint32, tag = "4")]
+        Share(u32),
+        /// The same, rounded to what can be charged in the currency.
+        #[prost(uint32, tag = "5")]
+        RoundedShare(u32),
+    }
 }
 /// Sets the policy for new holds; without one, customers can't give places back.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -4547,7 +4598,7 @@ pub struct SetRefundPolicy {
     #[prost(bytes = "bytes", tag = "1")]
     pub event: ::prost::bytes::Bytes,
     #[prost(message, optional, tag = "2")]
-    pub policy: ::core::option::Option<crate::v1::RefundPolicy>,
+    pub policy: ::core::option::Option<RefundPolicy>,
 }
 /// Sets a price for each category of the map. Held and sold places keep theirs.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -4639,12 +4690,55 @@ pub struct RevokeCodes {
     #[prost(string, repeated, tag = "2")]
     pub codes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
+/// A discount code; it never changes.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Promotion {
+    #[prost(string, tag = "1")]
+    pub code: ::prost::alloc::string::String,
+    #[prost(uint32, repeated, tag = "5")]
+    pub categories: ::prost::alloc::vec::Vec<u32>,
+    /// Live bookings that may have it, in total and of one user; 0: any number.
+    #[prost(uint32, tag = "6")]
+    pub uses_max: u32,
+    #[prost(uint32, tag = "7")]
+    pub uses_per_user_max: u32,
+    /// Places that a booking must have for it.
+    #[prost(uint32, tag = "8")]
+    pub places_min: u32,
+    /// Start and end of the time in which it can be applied; 0: no bound.
+    #[prost(uint64, tag = "9")]
+    pub from_ms: u64,
+    #[prost(uint64, tag = "10")]
+    pub until_ms: u64,
+    #[prost(bool, tag = "11")]
+    pub closed: bool,
+    #[prost(oneof = "promotion::Discount", tags = "2, 3, 4, 12")]
+    pub discount: ::core::option::Option<promotion::Discount>,
+}
+/// Nested message and enum types in `Promotion`.
+pub mod promotion {
+    #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Discount {
+        /// Hundredths of a percent of the price of the places that it is for, rounded down.
+        #[prost(uint32, tag = "2")]
+        Share(u32),
+        /// Minor units off each place, down to nothing.
+        #[prost(uint64, tag = "3")]
+        PerPlace(u64),
+        /// Minor units off all of them together, down to nothing.
+        #[prost(uint64, tag = "4")]
+        PerBooking(u64),
+        /// As `share`, rounded so that what is left of their price can be charged in the currency.
+        #[prost(uint32, tag = "12")]
+        RoundedShare(u32),
+    }
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AddPromotion {
     #[prost(bytes = "bytes", tag = "1")]
     pub event: ::prost::bytes::Bytes,
     #[prost(message, optional, tag = "2")]
-    pub promotion: ::core::option::Option<crate::v1::Promotion>,
+    pub promotion: ::core::option::Option<Promotion>,
 }
 /// Closes a promotion to new bookings; those that have it keep it.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -4729,7 +4823,7 @@ pub mod terms_changed {
         #[prost(message, tag = "12")]
         PromotionApplied(super::ApplyPromotion),
         #[prost(message, tag = "13")]
-        RefundPolicySet(crate::v1::RefundPolicySet),
+        RefundPolicySet(super::RefundPolicySet),
         #[prost(message, tag = "14")]
         DateMoved(super::DateMoved),
     }
@@ -4741,6 +4835,12 @@ pub struct DateMoved {
     pub from_ms: u64,
     #[prost(uint64, tag = "2")]
     pub to_ms: u64,
+}
+/// Without a policy: customers can't give back places that are held from now on.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RefundPolicySet {
+    #[prost(message, optional, tag = "1")]
+    pub policy: ::core::option::Option<RefundPolicy>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct KeptSeats {
@@ -4774,7 +4874,7 @@ pub struct EventTerms {
     #[prost(message, optional, tag = "1")]
     pub limits: ::core::option::Option<Limits>,
     #[prost(message, repeated, tag = "2")]
-    pub fees: ::prost::alloc::vec::Vec<crate::v1::Fee>,
+    pub fees: ::prost::alloc::vec::Vec<Fee>,
     #[prost(message, repeated, tag = "3")]
     pub promotions: ::prost::alloc::vec::Vec<PromotionUse>,
     #[prost(message, repeated, tag = "4")]
@@ -4784,7 +4884,7 @@ pub struct EventTerms {
     #[prost(bool, tag = "6")]
     pub more_codes: bool,
     #[prost(message, optional, tag = "7")]
-    pub refund_policy: ::core::option::Option<crate::v1::RefundPolicy>,
+    pub refund_policy: ::core::option::Option<RefundPolicy>,
     #[prost(message, repeated, tag = "8")]
     pub taxes: ::prost::alloc::vec::Vec<Tax>,
     #[prost(message, optional, tag = "75")]
@@ -4814,7 +4914,7 @@ pub struct TicketTypeOffer {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PromotionUse {
     #[prost(message, optional, tag = "1")]
-    pub promotion: ::core::option::Option<crate::v1::Promotion>,
+    pub promotion: ::core::option::Option<Promotion>,
     #[prost(uint32, tag = "2")]
     pub uses: u32,
 }
@@ -4922,7 +5022,7 @@ pub struct GetUserList {
     #[prost(bytes = "bytes", repeated, tag = "6")]
     pub known: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
     /// Also hidden listings: the user's sales at the desk, and bookings whose tickets the user has passed on. `skip` and
-    /// `paid_only` are ignored. Nodes before release 0.2.0 ignore this field.
+    /// `paid_only` are ignored.
     #[prost(bool, tag = "7")]
     pub with_hidden: bool,
 }
@@ -5199,7 +5299,7 @@ pub mod organisation_command {
         /// By the cluster itself only. The organisation may be 0: the seller of events of no organisation.
         #[prost(message, tag = "21")]
         NumberPaper(super::NumberPaper),
-        /// For the same sellers, by the cluster itself only. Needs cluster version 2.
+        /// For the same sellers, by the cluster itself only.
         #[prost(message, tag = "340")]
         SpendBudget(super::SpendBudget),
         /// For the same sellers and by the cluster only, as are the next two. Sent to every shard: each counts the sales of
@@ -5614,7 +5714,7 @@ pub struct Memberships {
     #[prost(bytes = "bytes", repeated, tag = "1")]
     pub organisations: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
 }
-/// The authors of an organisation's invitations, API keys and webhooks, from cluster version 3 on.
+/// The authors of an organisation's invitations, API keys and webhooks. Stored data of cluster versions 1 and 2 has none.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GetGrants {
     #[prost(bytes = "bytes", tag = "1")]
@@ -6909,7 +7009,7 @@ pub struct StatusReply {
     /// The commit that the program was built from. Empty if it is not known.
     #[prost(string, tag = "11")]
     pub commit: ::prost::alloc::string::String,
-    /// The newest cluster version that the program supports. 0 stands for 1: earlier programs don't send the field.
+    /// The newest cluster version that the program supports.
     #[prost(uint32, tag = "12")]
     pub cluster_version_max: u32,
     /// Conditions of this node that an operator should know of.
@@ -6920,14 +7020,14 @@ pub struct StatusReply {
     pub disk_free_bytes: u64,
     #[prost(uint64, tag = "15")]
     pub disk_total_bytes: u64,
-    /// The cluster version that a program must support to start on this node's data, or to connect to it as a node. Above 1
-    /// from the moment that an upgrade begins to be finalised.
+    /// The cluster version that a program must support to start on this node's data, or to connect to it as a node. At least
+    /// the minimum cluster version, and above it from the moment that an upgrade begins to be finalised.
     #[prost(uint32, tag = "16")]
     pub cluster_version_required: u32,
     /// Connected API servers that support only earlier cluster versions than this node.
     #[prost(message, repeated, tag = "17")]
     pub earlier_api_servers: ::prost::alloc::vec::Vec<EarlierApiServer>,
-    /// The program was compiled without most optimisations. Earlier programs don't send the field.
+    /// The program was compiled without most optimisations.
     #[prost(bool, tag = "18")]
     pub is_development_build: bool,
     /// The cluster that was restored from this one's backups, and their location. Empty if the node knows of none.
@@ -7005,7 +7105,7 @@ pub struct RefusedNode {
     pub node: u64,
     #[prost(string, tag = "2")]
     pub reason: ::prost::alloc::string::String,
-    /// Set if one of the two nodes has lost the data that it joined with: its id. Earlier programs don't send the field.
+    /// Set if one of the two nodes has lost the data that it joined with: its id.
     #[prost(uint64, optional, tag = "3")]
     pub wiped_node: ::core::option::Option<u64>,
 }
@@ -7036,14 +7136,14 @@ pub struct ReplicaStatus {
     pub queue_len: u64,
     #[prost(string, tag = "12")]
     pub fault: ::prost::alloc::string::String,
-    /// The cluster version in force in this replica's state. 0 stands for 1: earlier programs don't send the field.
+    /// The cluster version in force in this replica's state.
     #[prost(uint32, tag = "13")]
     pub cluster_version: u32,
-    /// Set if a log entry halted the replica: its index. Earlier programs don't send the field.
+    /// Set if a log entry halted the replica: its index.
     #[prost(uint64, optional, tag = "14")]
     pub halted_index: ::core::option::Option<u64>,
     /// The first entry that the replica is sure never to have applied. After a crash it may have applied, and
-    /// acknowledged, more than applied_index says. Earlier programs send 0.
+    /// acknowledged, more than applied_index says.
     #[prost(uint64, tag = "15")]
     pub unapplied_from: u64,
 }
@@ -7210,7 +7310,6 @@ pub struct ClockReply {
     /// Time of the last clock check that this node trusted, plus the time that passed since. 0: there was none yet.
     #[prost(uint64, tag = "2")]
     pub expected_unix_us: u64,
-    /// Earlier programs don't send it.
     #[prost(message, optional, tag = "35")]
     pub health: ::core::option::Option<NodeHealth>,
 }
@@ -7579,8 +7678,9 @@ pub mod cluster_client {
                 .insert(GrpcMethod::new("rowlock.v1.Cluster", "AcceptTime"));
             self.inner.unary(req, path, codec).await
         }
-        /// Raises the cluster version of a shard that this node leads, for good. Refused (FAILED_PRECONDITION) unless every
-        /// node of the cluster is up and supports the version. Safe to repeat.
+        /// Raises the cluster version of a shard that this node leads, for good. A version up to the minimum needs only the
+        /// shard's majority. A later one is refused (FAILED_PRECONDITION) unless every node of the cluster is up and supports
+        /// it. Safe to repeat.
         pub async fn raise_version(
             &mut self,
             request: impl tonic::IntoRequest<super::RaiseVersionRequest>,
@@ -7700,8 +7800,9 @@ pub mod cluster_server {
             &self,
             request: tonic::Request<super::AcceptTimeRequest>,
         ) -> std::result::Result<tonic::Response<super::AcceptTimeReply>, tonic::Status>;
-        /// Raises the cluster version of a shard that this node leads, for good. Refused (FAILED_PRECONDITION) unless every
-        /// node of the cluster is up and supports the version. Safe to repeat.
+        /// Raises the cluster version of a shard that this node leads, for good. A version up to the minimum needs only the
+        /// shard's majority. A later one is refused (FAILED_PRECONDITION) unless every node of the cluster is up and supports
+        /// it. Safe to repeat.
         async fn raise_version(
             &self,
             request: tonic::Request<super::RaiseVersionRequest>,
@@ -9038,7 +9139,7 @@ pub struct Hello {
     pub from_node: u64,
     #[prost(uint64, tag = "3")]
     pub to_node: u64,
-    /// The cluster version that the receiver must support. Programs of version 1 refuse any other number than 1.
+    /// The cluster version that the receiver must support.
     #[prost(uint32, tag = "4")]
     pub protocol: u32,
     /// Settings that all nodes of a cluster must be started with alike: the clock bound affects the results of commands,
@@ -9053,13 +9154,13 @@ pub struct Hello {
     /// that it had acknowledged, and is refused.
     #[prost(fixed64, tag = "8")]
     pub incarnation: u64,
-    /// The newest cluster version that the sender's program supports. 0 stands for 1, here and below.
+    /// The newest cluster version that the sender's program supports.
     #[prost(uint32, tag = "9")]
     pub cluster_version_max: u32,
     /// The highest cluster version at which the sender agrees that a new shard begins.
     #[prost(uint32, tag = "10")]
     pub cluster_version_initial: u32,
-    /// How much the sender's store has synced. Programs before 0.3.0 send neither this field nor the following ones.
+    /// How much the sender's store has synced.
     #[prost(message, optional, tag = "11")]
     pub mark: ::core::option::Option<StoreMark>,
     /// The newest mark of the receiver's store that the sender has seen. A receiver that has less is in doubt.
@@ -9628,7 +9729,7 @@ pub struct ClusterNode {
     /// Incarnations of the node's stores that an operator had repaired. Leaders remove the replicas in them.
     #[prost(fixed64, repeated, tag = "40")]
     pub discarded_stores: ::prost::alloc::vec::Vec<u64>,
-    /// The zone that the node reported last. Empty: none. This and the next two fields are set from cluster version 2 on.
+    /// The zone that the node reported last. Empty: none.
     #[prost(string, tag = "41")]
     pub zone: ::prost::alloc::string::String,
     /// The node was added to a cluster with zones, and has not reported its own yet. It gets its share then.
@@ -9694,7 +9795,7 @@ pub struct StoreHealth {
     /// Replicas that are halted, or that differ from others without a majority on either side.
     #[prost(uint32, repeated, tag = "3")]
     pub doubtful_shards: ::prost::alloc::vec::Vec<u32>,
-    /// The release of the node's program. Programs before 0.3.0 send neither this field nor the following ones.
+    /// The release of the node's program.
     #[prost(string, tag = "4")]
     pub release: ::prost::alloc::string::String,
     /// If this is set, `incarnation` is that of an empty store in memory.
@@ -10348,7 +10449,6 @@ pub struct RestorePart {
 pub struct RestoreHead {
     #[prost(uint32, tag = "1")]
     pub shard: u32,
-    /// Absent if the caller is an earlier version.
     #[prost(message, optional, tag = "25")]
     pub backup: ::core::option::Option<BackupOrigin>,
     /// Everything that was acknowledged before this time is in the shard's state. 0: not known.
@@ -10444,7 +10544,7 @@ pub struct SurveyReply {
     /// Replicas that have never begun are left out.
     #[prost(message, repeated, tag = "4")]
     pub replicas: ::prost::alloc::vec::Vec<SurvivingReplica>,
-    /// Incarnation of the node's store. Earlier programs don't send the field.
+    /// Incarnation of the node's store.
     #[prost(fixed64, tag = "5")]
     pub incarnation: u64,
     /// Why the store is in doubt, as a sentence for people. Empty if it is not.
@@ -12118,7 +12218,7 @@ pub struct ReadLogRequest {
 pub struct ReadLogReply {
     #[prost(message, repeated, tag = "1")]
     pub entries: ::prost::alloc::vec::Vec<LogEntry>,
-    /// These are truncated entries. Programs before 0.3.0 keep none, and answer with their log.
+    /// These are truncated entries.
     #[prost(bool, tag = "2")]
     pub truncated: bool,
 }
@@ -13243,10 +13343,10 @@ pub mod repair_server {
 pub struct ListApiServersRequest {}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ApiServers {
-    /// Empty in the answer to an announcement that has `fleet`.
+    /// Empty in the answer to an announcement.
     #[prost(message, repeated, tag = "1")]
     pub servers: ::prost::alloc::vec::Vec<ApiServer>,
-    /// Set in that answer. A node of 0.2.0 sends `servers` instead.
+    /// Set in that answer.
     #[prost(message, optional, tag = "2")]
     pub fleet: ::core::option::Option<FleetReply>,
 }
@@ -13273,10 +13373,9 @@ pub struct ApiServer {
     /// Time since the announcement. The node sets it.
     #[prost(uint64, tag = "7")]
     pub age_ms: u64,
-    /// Only in announcements, from release 0.3.0 on.
+    /// Only in announcements.
     #[prost(message, optional, tag = "8")]
     pub fleet: ::core::option::Option<FleetRequest>,
-    /// Absent if the server or the node is of release 0.2.0.
     #[prost(message, optional, tag = "9")]
     pub health: ::core::option::Option<ApiServerHealth>,
 }
@@ -13516,7 +13615,7 @@ pub mod presence_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Lists the calling API server for ten minutes, and returns all servers, or the answer to its `fleet`.
+        /// Lists the calling API server for ten minutes, and returns the answer to its `fleet`.
         pub async fn announce(
             &mut self,
             request: impl tonic::IntoRequest<super::ApiServer>,
@@ -13575,7 +13674,7 @@ pub mod presence_server {
     /// Generated trait containing gRPC methods that should be implemented for use with PresenceServer.
     #[async_trait]
     pub trait Presence: std::marker::Send + std::marker::Sync + 'static {
-        /// Lists the calling API server for ten minutes, and returns all servers, or the answer to its `fleet`.
+        /// Lists the calling API server for ten minutes, and returns the answer to its `fleet`.
         async fn announce(
             &self,
             request: tonic::Request<super::ApiServer>,

@@ -25,10 +25,6 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     // Few bookings have these, and every answer to a hold would carry their size.
     builder =
         builder.boxed(".rowlock.v1.Booking.purchase").boxed(".rowlock.v1.Booking.pending_change");
-    // `proto/src/v1/rounded_share.rs` defines these, and says why.
-    for name in ["Fee", "Promotion", "RefundPolicy", "RefundPolicySet"] {
-        builder = builder.extern_path(format!(".rowlock.v1.{name}"), format!("crate::v1::{name}"));
-    }
     builder.bytes(".").compile_fds(descriptors)?;
     Ok(())
 }

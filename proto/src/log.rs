@@ -18,14 +18,6 @@ pub fn filter(read: impl Fn(&str) -> Option<String>) -> Option<String> {
     VARIABLES.iter().find_map(|name| read(name).filter(|value| !value.is_empty()))
 }
 
-/// Lets a filter select the crates of `program` as if they were its modules. Filters written for 0.2.0 call
-/// `rowlock_cluster_backup`, for example, `rowlock_cluster::backup`.
-#[doc(hidden)]
-pub fn with_crates_as_modules(filter: &str, program: &str) -> String {
-    let renamed = filter.replace(&format!("{program}::"), &format!("{program}_"));
-    format!("{filter},{renamed}")
-}
-
 /// A filter for a running server: levels, and `TARGET=LEVEL` directives, separated by commas.
 ///
 /// It is stricter than the environment's, in which a misspelt level counts as a target and silences the log.

@@ -6,7 +6,7 @@
 //!   Open, Refunding --a booking has the charge after all--> Booked
 //! ```
 //!
-//! The list is in attributes, so a cluster of version 2 can have one. An entry's key is its number, and its value is
+//! The list is in attributes. An entry's key is its number, and its value is
 //! `state payment booking amount currency changed_ms note`.
 //!
 //! Invariants:

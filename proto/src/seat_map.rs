@@ -33,7 +33,7 @@ pub const BYTES_MAX: usize = 16 << 20;
 /// Bytes of one name or label.
 pub const TEXT_MAX: usize = 255;
 /// The reason for which a seat is blocked when a change of the plan removes it. It is stored, so it never changes.
-/// From cluster version 4 it only describes: a seat that somebody blocks with these words is not removed.
+/// It only describes: a seat that somebody blocks with these words is not removed.
 pub const REMOVED_REASON: &str = "removed from the plan";
 
 /// The layout of a venue: sections of rows of seats, and areas without seats.

@@ -27,7 +27,7 @@ impl ClusterVersion {
     /// The previous release supports it, so raising a shard to it never closes the way back.
     pub const MINIMUM: Self = Self::V4;
 
-    /// Returns the version with this number. 0 is version 1, whose programs send no number.
+    /// Returns the version with this number. 0 is version 1, whose stored data has no number.
     pub const fn of(number: u32) -> Self {
         if number == 0 { Self::V1 } else { Self(number) }
     }

@@ -1,16 +1,11 @@
 //! A node's failures as typed values, so that no caller reads their messages.
 //!
-//! Owns: the codes that travel in the metadata of a gRPC status, and the accessors for the failures in a node's status
-//! reply. Each falls back on `legacy` for nodes that send only the message.
-
-pub mod legacy;
+//! Owns: the codes that travel in the metadata of a gRPC status.
 
 use std::error::Error;
 
 use tonic::Status;
 use tonic::metadata::MetadataValue;
-
-use crate::v1;
 
 const CODE_KEY: &str = "rowlock-failure";
 /// Metadata key for the oldest revision that a compacted feed still has.
@@ -43,19 +38,16 @@ impl FailureCode {
         }
     }
 
-    /// Adds this code to a status. Released programs read its message instead, so that must match [`legacy`].
+    /// Adds this code to a status.
     pub fn attach(self, mut status: Status) -> Status {
-        debug_assert_eq!(legacy::code(&status), Some(self), "released programs read this message");
         status.metadata_mut().insert(CODE_KEY, MetadataValue::from_static(self.as_str()));
         status
     }
 
     /// Returns the code of a status, if it has one that this program knows.
     pub fn of(status: &Status) -> Option<Self> {
-        match status.metadata().get(CODE_KEY) {
-            Some(sent) => Self::ALL.into_iter().find(|code| sent == code.as_str()),
-            None => legacy::code(status),
-        }
+        let sent = status.metadata().get(CODE_KEY)?;
+        Self::ALL.into_iter().find(|code| sent == code.as_str())
     }
 
     /// Returns true if `error` is a [`Failure`] with this code.
@@ -75,20 +67,6 @@ pub struct Failure {
 impl Failure {
     pub fn of(status: &Status) -> Option<Self> {
         Some(Self { code: FailureCode::of(status)?, message: status.message().to_owned() })
-    }
-}
-
-impl v1::RefusedNode {
-    /// Returns the side of the handshake that has lost its data, if that is why it was refused.
-    pub fn wiped(&self) -> Option<u64> {
-        self.wiped_node.or_else(|| legacy::wiped_node(&self.reason))
-    }
-}
-
-impl v1::ReplicaStatus {
-    /// Returns the index of the log entry that halted the replica, if one did.
-    pub fn halted_entry(&self) -> Option<u64> {
-        self.halted_index.or_else(|| legacy::halted_entry(&self.fault))
     }
 }
 

@@ -10,11 +10,5 @@
     reason = "generated"
 )]
 
-mod rounded_share;
-
 // `UPDATE=1 cargo test -p rowlock-proto-generator` writes this file.
 include!("../../generated/rowlock.v1.rs");
-
-pub use self::rounded_share::{
-    Fee, Promotion, RefundPolicy, RefundPolicySet, fee, promotion, refund_policy,
-};

@@ -724,7 +724,7 @@ impl CommandKind {
                 text("category", &spec.category, NAME_BYTES_MAX)?;
                 text("imageUrl", &spec.image_url, TEXT_BYTES_MAX)?;
                 text("timeZone", &spec.time_zone, NAME_BYTES_MAX)?;
-                // Releases took any length here, so these get more room than a venue's own fields.
+                // Stored events have long texts here, so these get more room than a venue's own fields.
                 text("venueName", &spec.venue_name, TEXT_BYTES_MAX)?;
                 text("city", &spec.city, TEXT_BYTES_MAX)?;
                 text("country", &spec.country, TEXT_BYTES_MAX)?;
