@@ -110,9 +110,29 @@ fn rowctl_uses_attributes_only_through_their_table() {
 
 #[test]
 fn old_cluster_versions_are_named_only_where_stored_data_needs_them() {
-    let folders = [CORE];
+    let folders = [
+        "api-server/",
+        "client/",
+        "cluster/",
+        "jepsen-style-tests/",
+        "node/",
+        "proto/",
+        "raft-store/",
+    ];
     // Only code that reads or upgrades stored data belongs here.
-    let exempt = [REPLAY];
+    let exempt = [
+        REPLAY,
+        // The table of commands.
+        "proto/types/src/command_code.rs",
+        // Snapshots and backups, whose formats follow their version.
+        "raft-store/src/snapshot/backup.rs",
+        "raft-store/src/snapshot/receive.rs",
+        "cluster/backup/src/lib.rs",
+        "cluster/backup/src/api_files/rehearsal.rs",
+        // The faults that upgrade an old cluster.
+        "real/src/nemesis/upgrade.rs",
+        "sim/src/upgrade.rs",
+    ];
 
     let old_versions = ["V1", "V2", "V3", "V4", "of(1)", "of(2)", "of(3)", "of(4)"];
     let banned = old_versions.map(|version| format!("ClusterVersion::{version}"));
