@@ -1,6 +1,7 @@
 //! Receipts and both reports after chargebacks, moves, and refunds of different ticket types.
 
-use rowlock_client::types::{BookingId, ChargebackOrder, EventId, Named, Tax};
+use rowlock_client::terms::Tax;
+use rowlock_client::types::{BookingId, ChargebackOrder, EventId, Named};
 use rowlock_client::{CLUSTER, key};
 use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
