@@ -158,7 +158,7 @@ pub fn check_order(
     Ok(())
 }
 
-/// Unlike older questions, this one stops a script too.
+/// Unlike most questions, this one stops a script too.
 fn confirm(
     args: &Args,
     context: &Context,

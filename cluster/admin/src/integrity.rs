@@ -10,7 +10,7 @@ pub const IN_DOUBT: &str = "store-in-doubt";
 pub const FORKED: &str = "history-forked";
 
 /// Has all nodes check their files and compare their replicas. Afterwards their alarms are current. Returns the checks
-/// that could not be done, except those of nodes that are down or run an earlier version.
+/// that could not be done, except those of nodes that are down.
 pub async fn check_now(nodes: &[v1::NodeEntry]) -> Vec<String> {
     let checks = nodes.iter().map(|node| async move {
         // A node that hangs accepts connections, and a check may take long.

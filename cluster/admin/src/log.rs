@@ -5,7 +5,6 @@
 //! joining or leaving applies entries too, and may have led the shard. The code handles these cases:
 //! - A replica has applied the entry, or a voter is silent: the skip is refused.
 //! - A replica has crashed or is empty, and may have forgotten the entry: the skip needs `--accept-loss`.
-//! - A replica runs an earlier release, which can't report that doubt: the same.
 //! - Any other node is silent, and may have a replica: the same, or a dead node would keep the shard halted for good.
 //! - A different node answers at a node's address: the node counts as silent.
 //!
@@ -18,7 +17,7 @@
 //! - Nodes restart when only some have promised: the rest may apply the original, and no blank entry exists.
 //! - Nodes restart when only some have emptied it: those apply the blank entry, and the rest halt and can be rebuilt.
 //!
-//! No promise binds an earlier release, a silent non-voter, or a replica that is created during an unfinished skip.
+//! No promise binds a silent non-voter, or a replica that is created during an unfinished skip.
 
 pub mod rebuild;
 
@@ -29,7 +28,6 @@ use rowlock_client::types::{RequestKey, UserId};
 use rowlock_cluster_base::context::Context;
 use rowlock_proto::v1;
 use serde::Serialize;
-use tonic::Code;
 
 use crate::majority::{has_begun, named};
 
@@ -92,10 +90,6 @@ pub async fn read_truncated(
         .await
         .map_err(crate::status_error)?
         .into_inner();
-    ensure!(
-        found.truncated,
-        "node {node} runs an earlier release, which keeps no truncated entries"
-    );
     Ok(found.entries.into_iter().map(Entry::of).collect())
 }
 
@@ -124,7 +118,7 @@ pub async fn skip(
     replicas.sort_by_key(Replica::is_halted);
     for replica in &replicas {
         let request = v1::PrepareSkipRequest { shard, index, accept_loss };
-        prepare(context, replica, request).await.with_context(|| {
+        prepare(replica, request).await.with_context(|| {
             format!("prepare the skip on node {} (run this again)", replica.node)
         })?;
     }
@@ -142,24 +136,9 @@ pub async fn skip(
     Ok(Skipped { shard, index, nodes })
 }
 
-async fn prepare(
-    context: &Context,
-    replica: &Replica,
-    request: v1::PrepareSkipRequest,
-) -> anyhow::Result<()> {
-    let accept_loss = request.accept_loss;
+async fn prepare(replica: &Replica, request: v1::PrepareSkipRequest) -> anyhow::Result<()> {
     let mut node = crate::repair(&replica.addr).await?;
-    match node.prepare_skip(request).await {
-        Err(status) if status.code() == Code::Unimplemented && accept_loss => {
-            context.reporter.note(&format!(
-                "node {} runs an earlier release, and may still apply the entry: restart no node until this command \
-                 succeeds, and run `rowctl verify` afterwards",
-                replica.node
-            ));
-            Ok(())
-        }
-        reply => reply.map(drop).map_err(crate::status_error),
-    }
+    node.prepare_skip(request).await.map(drop).map_err(crate::status_error)
 }
 
 #[derive(Debug, Serialize)]
@@ -188,8 +167,6 @@ impl Replica {
     fn doubt(&self, index: u64) -> Option<&'static str> {
         if !has_begun(&self.status) {
             Some("is empty, as after the loss of a disk")
-        } else if self.status.unapplied_from == 0 {
-            Some("runs an earlier release, which can't tell")
         } else if self.status.unapplied_from > index {
             Some("got the entry before a crash or an upgrade")
         } else {
@@ -269,7 +246,7 @@ pub fn check(
         );
     }
     // Only a halt in apply proves that the entry is committed, and so that no other entry can take its index.
-    let halts = |it: &Replica| it.status.halted_entry() == Some(index);
+    let halts = |it: &Replica| it.status.halted_index == Some(index);
     ensure!(
         replicas.iter().any(halts),
         "no replica of shard {shard} is halted at entry {index}; see `rowctl status`"

@@ -10,7 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, bail};
 use rowlock_client::key::request_key;
 use rowlock_client::plan::money;
 use rowlock_client::restores::LostSale;
@@ -21,7 +21,6 @@ use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::error::usage;
 use rowlock_proto::backup::RESTORE_CONSUMER;
 use rowlock_proto::lost_sales::NOTE_BYTES_MAX;
-use rowlock_proto::version::ClusterVersion;
 use tokio::time::Instant;
 
 use crate::bookings;
@@ -51,10 +50,6 @@ pub struct Purchase {
 impl List {
     pub async fn read(context: &Context) -> anyhow::Result<Self> {
         let client = context.connect().await?;
-        ensure!(
-            client.cluster_version(ShardId(0)).await? > ClusterVersion::V1,
-            "cluster version 1 stores no list: search the API servers' logs for `the restore lost the sale of a charge`"
-        );
         let consumers = client.consumers(ShardId(0)).await?.value;
         let is_complete = !consumers.iter().any(|it| it.name.starts_with(RESTORE_CONSUMER));
         let sales = client.lost_sales(0).await.context("read the lost sales")?;

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, anyhow, ensure};
+use anyhow::{Context as _, ensure};
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::error::usage;
 use rowlock_proto::v1;
 use serde::Serialize;
-use tonic::{Code, Status};
+use tonic::Status;
 
 use crate::majority::named;
 use crate::members::{View, wait};
@@ -97,11 +97,6 @@ fn address(view: &View, node: u64) -> anyhow::Result<&str> {
     addr.with_context(|| format!("node {node} ({}) does not answer: start it first", known.addr))
 }
 
-pub fn refusal(status: Status, node: u64, task: &str) -> anyhow::Error {
-    match status.code() {
-        Code::Unimplemented => {
-            anyhow!("node {node} runs an earlier release, which can't {task}: upgrade it first")
-        }
-        _ => crate::status_error(status).context(format!("node {node} can't {task}")),
-    }
+fn refusal(status: Status, node: u64, task: &str) -> anyhow::Error {
+    crate::status_error(status).context(format!("node {node} can't {task}"))
 }

@@ -220,7 +220,7 @@ pub async fn transfer(view: &View, shard: u32, to: u64) -> anyhow::Result<()> {
     if *leader == to {
         return Ok(());
     }
-    // The leader learns of a drain up to a second later, and one of an earlier release never does.
+    // The leader learns of a drain up to a second later.
     anyhow::ensure!(
         !view.leaders_drained.contains(&to),
         "the leaders of node {to} are drained: first run `rowctl node drain {to} --leaders-only --undo`"

@@ -283,10 +283,6 @@ impl Run<'_> {
                 tokio::time::sleep(PAUSE).await;
                 Ok(None)
             }
-            // A node gives this answer if it does not know this type of change.
-            Err(error) if FailureCode::UnknownChange.matches(&*error) => bail!(
-                "a node runs an earlier version, which can't rebalance: upgrade it first, or use rowctl shard move"
-            ),
             Err(error) => Err(error),
         }
     }

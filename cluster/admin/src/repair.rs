@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use rowlock_cluster_base::context::Context;
-use rowlock_proto::failure::FailureCode;
 use rowlock_proto::v1;
 use rowlock_proto::v1::change_request::Change;
 use serde::Serialize;
@@ -96,16 +95,7 @@ pub async fn repair(
             context.reporter.confirm(&warning, &format!("Repair node {node} now?"), args.yes)?;
         }
         let order = Change::Repair(v1::RepairNode { node, stores });
-        let reply = crate::change(&endpoints, order).await.map_err(|error| {
-            // The answer of a node that does not know this change.
-            match FailureCode::UnknownChange.matches(&*error) {
-                true => anyhow::anyhow!(
-                    "a node runs an earlier version, which can't take part in a repair: upgrade it first, or stop \
-                     node {node} and run `rowctl node replace {node}`"
-                ),
-                false => error,
-            }
-        })?;
+        let reply = crate::change(&endpoints, order).await?;
         epoch = reply.record.map_or(epoch, |record| record.epoch);
     } else if !is_under_way {
         let mut alarms = status.iter().flat_map(|status| &status.alarms);

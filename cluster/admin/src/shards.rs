@@ -12,7 +12,7 @@ use crate::diagnosis::stalled_archives;
 use crate::majority;
 use crate::members::{Standing, View, transfer, wait, warn_of_zones};
 
-/// Time for a new cluster to record its zones. Under cluster version 1 it never does.
+/// Time for a new cluster to record its zones. Below the minimum version it may never do so.
 const FIRST_RECORD_WAIT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Serialize)]

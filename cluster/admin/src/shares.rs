@@ -6,7 +6,6 @@
 //!   shows it too. That round reads the most advanced replica of each shard.
 //! - One of the two events is archived: nodes list those too.
 //! - A restore lost the giver, and the receiver was refunded since: nothing is left to repair.
-//! - A node of an earlier release does not know the call: its cluster has no shares.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +13,6 @@ use anyhow::{Context as _, anyhow};
 use futures_util::future::try_join_all;
 use rowlock_proto::BookingId;
 use rowlock_proto::v1::{self, ChargeShare};
-use tonic::Code;
 
 /// Limit of one shard's list. It allows more than ten million shares.
 const REPLY_BYTES_MAX: usize = 1 << 30;
@@ -54,10 +52,8 @@ pub(super) async fn read(
 
 async fn list(addr: &str, shard: u32) -> anyhow::Result<v1::SharesReply> {
     let mut node = crate::node(addr).await?.max_decoding_message_size(REPLY_BYTES_MAX);
-    match node.list_shares(v1::SharesRequest { shard }).await {
-        Err(status) if status.code() == Code::Unimplemented => Ok(v1::SharesReply::default()),
-        reply => Ok(reply.map_err(crate::status_error)?.into_inner()),
-    }
+    let reply = node.list_shares(v1::SharesRequest { shard }).await;
+    Ok(reply.map_err(crate::status_error)?.into_inner())
 }
 
 /// Describes each share that only one of its two bookings has.

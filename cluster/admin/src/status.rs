@@ -36,7 +36,6 @@ pub struct Node {
     pub addr: String,
     alive: bool,
     version: Option<String>,
-    /// Also unknown for programs of cluster version 1.
     commit: Option<String>,
     cluster_version_max: Option<u32>,
     uptime_ms: Option<u64>,
@@ -264,7 +263,7 @@ pub fn build(map: &v1::ClusterMap, known: &Known) -> Status {
                     applied_index: own.map(|own| own.applied_index),
                     queue: own.map(|own| own.queue_len),
                     fault: own.filter(|own| !own.fault.is_empty()).map(|own| own.fault.clone()),
-                    halted_entry: own.and_then(v1::ReplicaStatus::halted_entry),
+                    halted_entry: own.and_then(|it| it.halted_index),
                 })
                 .collect(),
         }

@@ -3,8 +3,11 @@
 //! Finalising raises the cluster version of one shard after the other. The nodes are checked here only to give a
 //! complete answer before anything changes: each leader checks them again (`node/src/base/version.rs`). An interrupted
 //! run leaves some shards raised. Both kinds serve, and the next run skips the raised ones.
+//!
+//! The raise to the [`minimum`] version comes first. It can also be done alone, since it leaves the way back open.
 
 pub mod desk_ends;
+pub mod minimum;
 pub mod release;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,7 +25,7 @@ use tonic::Code;
 
 use self::release::Release;
 use crate::diagnosis::printable;
-use crate::majority::leader_rank;
+use crate::majority::{has_begun, leader_rank};
 
 /// Time for a shard to have a leader that raises it, and for all replicas to follow.
 const WAIT_MAX: Duration = Duration::from_secs(30);
@@ -34,7 +37,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Stage {
-    /// No replica of some shard answers.
+    /// Some shard has not begun, or none of its replicas answers.
     Unknown,
     /// A node does not answer, or a node or API server runs an earlier program.
     Upgrading,
@@ -50,12 +53,21 @@ pub enum Stage {
 #[derive(Debug, Serialize)]
 pub struct Survey {
     pub stage: Stage,
-    /// The lowest version in force in any shard. `None`: no replica of some shard answers.
+    /// The lowest version in force in any shard. `None` if that of some shard is unknown.
     pub cluster_version: Option<u32>,
     /// The newest version that this rowctl or any node supports.
     pub target_version: u32,
-    /// True if all nodes answer, none is suspended, and an earlier program would start on each.
+    /// The lowest version under which this release's API servers work.
+    pub minimum_version: u32,
+    /// True if a shard is known to have a lower version than that.
+    pub below_minimum: bool,
+    /// True if a raise from version 1 has yet to give the desks their ends of sale. Only [`status`] finds this out.
+    pub desk_ends_due: bool,
+    /// True if all nodes answer, none is suspended, and the previous release would start on each.
     pub can_go_back: bool,
+    /// True if a node is sealed for a successor.
+    #[serde(skip)]
+    pub is_sealed: bool,
     pub nodes: Vec<Node>,
     pub shards: Vec<Shard>,
     /// Reasons why finalising would be refused.
@@ -69,7 +81,6 @@ pub struct Node {
     pub addr: String,
     pub alive: bool,
     pub version: Option<String>,
-    /// Also unknown for programs of cluster version 1.
     pub commit: Option<String>,
     pub cluster_version_max: Option<u32>,
     pub cluster_version_required: Option<u32>,
@@ -79,13 +90,13 @@ pub struct Node {
 pub struct Shard {
     pub id: u32,
     pub leader: Option<u64>,
-    /// The highest version that a replica has applied.
+    /// The highest version that a replica has applied. `None` if no replica that answers has begun.
     pub cluster_version: Option<u32>,
     /// Nodes whose replicas have not applied it yet.
     pub behind: Vec<u64>,
 }
 
-/// Returns the number of the version that a field names. Programs of version 1 leave the field out.
+/// Returns the number of the version that a field names.
 pub fn number(field: u32) -> u32 {
     ClusterVersion::of(field).number()
 }
@@ -100,13 +111,11 @@ pub(crate) fn earlier_api_servers<'a>(
 
 /// Names the running API servers that announce a release without this cluster version.
 ///
-/// Nodes notice a server only when it asks for a lease. From release 0.3.0 on, a server leaves most leases to others, so
-/// it may never ask. Those are the servers that announce their health.
+/// Nodes notice a server only when it asks for a lease. A server leaves most leases to others, so it may never ask.
 pub(crate) fn announced_without(version: u32, announced: &[v1::ApiServer]) -> BTreeSet<String> {
     let is_running = |server: &&v1::ApiServer| !server.stopped && presence::is_running(server);
     let lacks_version = |server: &&v1::ApiServer| {
-        let release = Release::parse(&server.build).filter(|_| server.health.is_some());
-        release.is_some_and(|release| release.cluster_version_max() < version)
+        Release::parse(&server.build).is_some_and(|release| release.cluster_version_max() < version)
     };
 
     let earlier = announced.iter().filter(is_running).filter(lacks_version);
@@ -164,11 +173,16 @@ impl Survey {
         }));
         let cluster_version = shards.iter().map(|shard| shard.cluster_version).min().flatten();
         let is_target = |version: Option<u32>| version == Some(target_version);
+        let minimum_version = ClusterVersion::MINIMUM.number();
+        // Every node requires the minimum from its start, so only a higher version shows that finalising has begun.
+        let requires_target = |node: &Node| {
+            target_version > minimum_version && is_target(node.cluster_version_required)
+        };
         let stage = if cluster_version.is_none() {
             Stage::Unknown
         } else if is_target(cluster_version) {
             Stage::Finalized
-        } else if nodes.iter().any(|node| is_target(node.cluster_version_required)) {
+        } else if nodes.iter().any(requires_target) {
             Stage::Finalizing
         } else if earlier_api_servers.is_empty()
             && nodes.iter().all(|node| is_target(node.cluster_version_max))
@@ -178,7 +192,7 @@ impl Survey {
             Stage::Upgrading
         };
 
-        // An earlier release would vote with a store in doubt.
+        // The previous release does not know every doubt about a store, and may vote with it.
         let suspended: Vec<u64> = known
             .values()
             .flatten()
@@ -192,18 +206,52 @@ impl Survey {
         let can_go_back = matches!(stage, Stage::Upgrading | Stage::Ready)
             && nodes.iter().all(|node| node.alive)
             && suspended.is_empty();
-        Self { stage, cluster_version, target_version, can_go_back, nodes, shards, obstacles }
+        let mut versions = shards.iter().filter_map(|shard| shard.cluster_version);
+        let below_minimum = versions.any(|version| version < minimum_version);
+        let mut alarms = known.values().flatten().flat_map(|status| &status.alarms);
+        let is_sealed = alarms.any(|alarm| matches!(alarm.kind.as_str(), "sealed" | "superseded"));
+
+        Self {
+            stage,
+            cluster_version,
+            target_version,
+            minimum_version,
+            below_minimum,
+            desk_ends_due: false,
+            can_go_back,
+            is_sealed,
+            nodes,
+            shards,
+            obstacles,
+        }
     }
 
     /// Returns the stage in words, with the next step.
     pub fn advice(&self) -> String {
+        let minimum = self.minimum_version;
+        let fault = if self.below_minimum {
+            format!(
+                "API servers of this release wait until every shard has cluster version {minimum}"
+            )
+        } else if self.desk_ends_due {
+            format!(
+                "The raise to cluster version {minimum} is not complete, so desks may sell after an event's end of sale"
+            )
+        } else {
+            return self.stage_advice();
+        };
+        format!("{fault}. Run: {}\n{}", minimum::COMMAND, self.stage_advice())
+    }
+
+    fn stage_advice(&self) -> String {
         let target = self.target_version;
         let in_force =
             format!("Cluster version {} is in force.", self.cluster_version.unwrap_or(0));
         let back = if self.can_go_back { " Until then you can roll back." } else { "" };
         match self.stage {
             Stage::Unknown => {
-                "The cluster version is unknown, because a shard does not answer.".to_owned()
+                "The cluster version is unknown, because a shard does not answer, or has not begun."
+                    .to_owned()
             }
             Stage::Finalized => {
                 format!("{in_force} It is the newest: there is nothing to finalise.")
@@ -220,10 +268,10 @@ impl Survey {
         }
     }
 
-    /// Returns the nodes that have not followed the raised shards yet.
-    fn stragglers(&self) -> Vec<u64> {
+    /// Returns the nodes that have not followed the shards to `version` yet.
+    fn stragglers(&self, version: u32) -> Vec<u64> {
         let is_behind = |node: &&Node| {
-            node.cluster_version_required != Some(self.target_version)
+            node.cluster_version_required < Some(version)
                 || self.shards.iter().any(|shard| shard.behind.contains(&node.id))
         };
         self.nodes.iter().filter(is_behind).map(|node| node.id).collect()
@@ -263,7 +311,9 @@ impl Node {
 impl Shard {
     fn of(entry: &v1::ShardEntry, replicas: &[(u64, &v1::ReplicaStatus)]) -> Self {
         let version = |replica: &v1::ReplicaStatus| number(replica.cluster_version);
-        let cluster_version = replicas.iter().map(|(_, it)| version(it)).max();
+        // An empty replica reports the first version, whichever its shard has.
+        let begun = replicas.iter().filter(|(_, it)| has_begun(it));
+        let cluster_version = begun.map(|(_, it)| version(it)).max();
         let leaders = replicas.iter().filter(|(_, it)| it.role == "leader");
         // A replica that was removed stays open for a while, and gets no more entries.
         let members = replicas
@@ -279,35 +329,21 @@ impl Shard {
     }
 }
 
-/// Raises every shard of `survey` to its target version. Returns the survey afterwards.
+/// Raises every shard of `survey` to `version`, and waits for the nodes to follow. Returns the survey afterwards.
 pub async fn raise_all(
     endpoints: &[String],
-    mut survey: Survey,
+    survey: Survey,
+    version: u32,
     reporter: Reporter,
 ) -> anyhow::Result<Survey> {
-    let version = survey.target_version;
-    let open = survey.shards.iter().filter(|shard| shard.cluster_version != Some(version));
+    let open = survey.shards.iter().filter(|shard| shard.cluster_version < Some(version));
     let open: Vec<u32> = open.map(|shard| shard.id).collect();
-    let progress = reporter.progress("upgrading shards");
-    progress.set_length(open.len() as u64);
-    for shard in open {
-        let deadline = Instant::now() + WAIT_MAX;
-        while let Err(Failure { reason, is_final }) = raise(&survey, shard, version).await {
-            anyhow::ensure!(
-                !is_final && Instant::now() < deadline,
-                "shard {shard} was not upgraded: {reason}. The cluster keeps serving. Fix the cause, then run \
-                 rowctl upgrade finalize again"
-            );
-            tokio::time::sleep(PAUSE).await;
-            survey = Survey::take(endpoints).await.unwrap_or(survey);
-        }
-        progress.inc(1);
-    }
-    progress.finish_and_clear();
+    raise_shards(endpoints, survey, &open, version, reporter).await?;
+
     let deadline = Instant::now() + WAIT_MAX;
     loop {
         let survey = Survey::take(endpoints).await?;
-        let stragglers = survey.stragglers();
+        let stragglers = survey.stragglers(version);
         if stragglers.is_empty() {
             return Ok(survey);
         }
@@ -319,6 +355,32 @@ pub async fn raise_all(
         }
         tokio::time::sleep(PAUSE).await;
     }
+}
+
+/// Has the leader of each of `shards` raise it. `survey` says where to look for the leaders first.
+async fn raise_shards(
+    endpoints: &[String],
+    mut survey: Survey,
+    shards: &[u32],
+    version: u32,
+    reporter: Reporter,
+) -> anyhow::Result<()> {
+    let progress = reporter.progress("upgrading shards");
+    progress.set_length(shards.len() as u64);
+    for &shard in shards {
+        let deadline = Instant::now() + WAIT_MAX;
+        while let Err(Failure { reason, is_final }) = raise(&survey, shard, version).await {
+            anyhow::ensure!(
+                !is_final && Instant::now() < deadline,
+                "shard {shard} was not raised to cluster version {version}: {reason}"
+            );
+            tokio::time::sleep(PAUSE).await;
+            survey = Survey::take(endpoints).await.unwrap_or(survey);
+        }
+        progress.inc(1);
+    }
+    progress.finish_and_clear();
+    Ok(())
 }
 
 struct Failure {
@@ -343,20 +405,13 @@ async fn raise(survey: &Survey, shard: u32, version: u32) -> Result<(), Failure>
     })
 }
 
-/// Time for `status` to learn whether ends of sale remain to be copied.
-const DUE_WAIT_MAX: Duration = Duration::from_secs(2);
-
 /// Returns how far an upgrade is.
 pub async fn status(context: &Context) -> anyhow::Result<Survey> {
-    let mut survey = Survey::take(&context.endpoints()?).await?;
+    let endpoints = context.endpoints()?;
+    let survey = Survey::take(&endpoints).await?;
     // A read-only certificate can't ask, and still gets the rest of the status.
-    let is_due = Box::pin(async { desk_ends::is_due(&context.connect().await?).await });
-    if survey.stage == Stage::Finalized
-        && matches!(tokio::time::timeout(DUE_WAIT_MAX, is_due).await, Ok(Ok(true)))
-    {
-        survey.stage = Stage::Finalizing;
-    }
-    Ok(survey)
+    let desk_ends_due = minimum::are_desk_ends_due(&endpoints).await.unwrap_or(false);
+    Ok(Survey { desk_ends_due, ..survey })
 }
 
 #[derive(Debug)]
@@ -369,10 +424,11 @@ pub enum Finalized {
 pub async fn finalize(context: &Context, yes: bool) -> anyhow::Result<Finalized> {
     let endpoints = context.endpoints()?;
     let survey = Survey::take(&endpoints).await?;
-    let client = context.connect().await?;
-    if survey.stage == Stage::Finalized && !desk_ends::is_due(&client).await? {
-        return Ok(Finalized::Already(survey));
+    if survey.stage == Stage::Finalized {
+        // A restore may have brought back a copy of the desks' ends that was under way.
+        return finalize_minimum(context).await;
     }
+
     let target = survey.target_version;
     anyhow::ensure!(
         survey.obstacles.is_empty(),
@@ -386,12 +442,21 @@ pub async fn finalize(context: &Context, yes: bool) -> anyhow::Result<Finalized>
     if survey.stage == Stage::Ready && !yes {
         context.reporter.agree("Finalise it?")?;
     }
-    if survey.shards.iter().any(|shard| shard.cluster_version == Some(1)) {
-        desk_ends::begin(&client).await?;
-    }
-    let survey = raise_all(&endpoints, survey, context.reporter).await?;
-    Box::pin(desk_ends::complete(&client)).await.context(
-        "desks may sell after an event's end of sale until you run rowctl upgrade finalize again",
-    )?;
-    Ok(Finalized::Now(survey))
+
+    let raised = async {
+        minimum::raise(&endpoints, context.reporter).await?;
+        raise_all(&endpoints, survey, target, context.reporter).await
+    };
+    let unfinished = "finalising is not complete, and the cluster keeps serving. Fix the cause, then run \
+                      rowctl upgrade finalize again";
+    Ok(Finalized::Now(Box::pin(raised).await.context(unfinished)?))
+}
+
+/// Puts the minimum cluster version in force, unless a later one is. It asks nothing, since the way back stays open.
+pub async fn finalize_minimum(context: &Context) -> anyhow::Result<Finalized> {
+    let endpoints = context.endpoints()?;
+    let has_changed = Box::pin(minimum::raise(&endpoints, context.reporter)).await?;
+
+    let survey = Survey::take(&endpoints).await?;
+    Ok(if has_changed { Finalized::Now(survey) } else { Finalized::Already(survey) })
 }

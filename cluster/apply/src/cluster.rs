@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rowlock_cluster_admin::diagnosis::printable;
 use rowlock_cluster_admin::majority::{has_begun, leader_rank, named};
 use rowlock_proto::v1;
+use rowlock_proto::version::ClusterVersion;
 
 use crate::package::Release;
 
@@ -23,6 +24,8 @@ pub struct Cluster {
     pub shards: Vec<Shard>,
     /// False if no node that answers has any data.
     pub has_begun: bool,
+    /// True if a shard is known to be below the minimum cluster version.
+    pub is_below_minimum: bool,
     /// True if a node has the alarm `sealed`.
     pub is_sealed: bool,
     /// The history that a node's alarm `superseded` is about.
@@ -94,11 +97,7 @@ impl Cluster {
             let mut statuses = answers.values().map(|(status, _)| status);
             statuses.find(|status| status.alarms.iter().any(|it| it.kind == kind))
         };
-        // Nodes of 0.2.0 name the successor only in the alarm's text.
-        let successor = with_alarm("superseded").map(|status| match status.successor.as_str() {
-            "" => "SUCCESSOR".to_owned(),
-            name => printable(name),
-        });
+        let successor = with_alarm("superseded").map(|status| printable(&status.successor));
 
         Some(Self {
             // A node that has only taken on its peer's seal calls it `sealed`, whatever its cause.
@@ -106,6 +105,7 @@ impl Cluster {
             successor,
             last_node: nodes.keys().copied().fold(record.last_node, u64::max),
             has_begun: answers.values().flat_map(|(status, _)| &status.replicas).any(has_begun),
+            is_below_minimum: is_below_minimum(&answers),
             nodes,
             shards,
         })
@@ -167,6 +167,17 @@ impl Cluster {
         };
         self.shards.iter().enumerate().find_map(lack)
     }
+}
+
+/// A replica that lags may not have applied a raise yet, so the highest version of each shard counts.
+fn is_below_minimum(answers: &BTreeMap<u64, Answer>) -> bool {
+    let mut versions = BTreeMap::new();
+    let replicas = answers.values().flat_map(|(status, _)| &status.replicas);
+    for replica in replicas.filter(|it| has_begun(it)) {
+        let highest = versions.entry(replica.shard).or_insert(0);
+        *highest = replica.cluster_version.max(*highest);
+    }
+    versions.into_values().any(|version| version < ClusterVersion::MINIMUM.number())
 }
 
 impl Node {

@@ -7,7 +7,7 @@ use rowlock_cluster_init::Service;
 use rowlock_tls::Identity;
 
 use crate::cluster::Cluster;
-use crate::package::Package;
+use crate::package::{Package, Release};
 use crate::pending::{Pending, Replacement};
 
 #[derive(Clone, Debug, Default)]
@@ -20,6 +20,8 @@ pub struct Facts {
     pub has_answered: bool,
     /// True if a machine has a wrong key, and the cluster has not said which keys sign.
     pub lacks_key_record: bool,
+    /// True if a raise of the cluster version has yet to copy the desks' ends. `None` until the cluster has said so.
+    pub are_desk_ends_due: Option<bool>,
     /// The API servers of the file.
     pub api_urls: Vec<String>,
     pub replicas: usize,
@@ -260,6 +262,16 @@ impl Found {
     /// Returns true if the machine shows that the folder is out of date.
     pub const fn is_ahead(&self) -> bool {
         self.newer_state.is_some() || self.unknown_ca.is_some()
+    }
+
+    /// Returns true if programs that no package has installed come first in its path.
+    pub fn has_local_programs(&self) -> bool {
+        self.program.as_ref().is_some_and(|path| path.starts_with("/usr/local/"))
+    }
+
+    /// Returns the release that its services would start with. Only a package tells it.
+    pub fn release(&self) -> Option<Release> {
+        Release::parse(self.package.as_ref().filter(|_| !self.has_local_programs())?)
     }
 
     pub fn unit(&self, service: Service) -> Unit {

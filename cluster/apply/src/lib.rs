@@ -26,6 +26,9 @@
 //! | The run ends after a node was added | The cluster's record has the node, and its address leads to its id |
 //! | The run ends while leaders are drained | The folder says which drains are ours |
 //! | A restart would cost a shard its majority | The plan is refused, and the nodes are asked again just before each stop |
+//! | A machine has a release whose nodes this one's refuse | The plan is refused until its services are stopped, and a package is given |
+//! | The cluster is below the minimum version | It is raised after the nodes' restarts, and no API server starts before that |
+//! | The run ends during that raise | The shards' versions and a consumer in the cluster show what is left |
 //! | A setting is wrong | The machine's own programs check it, and a service must work before the next one stops |
 //! | The cluster has a node that the folder lacks | It stays, with a warning |
 //! | A certificate that is in use is revoked | Revoking comes after all other changes |

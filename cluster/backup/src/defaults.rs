@@ -195,7 +195,7 @@ fn service_config(dir: &Path) -> Option<PathBuf> {
     dated.max().map(|(_, config)| config)
 }
 
-/// Reads the lines `NAME="VALUE"` of the service's settings, for a folder of release 0.2.0, which has no inventory.
+/// Reads the lines `NAME="VALUE"` of the service's settings, for a stored folder that has no inventory.
 fn read_settings(file: &Path) -> anyhow::Result<Backup> {
     let text = fs::read_to_string(file).with_context(|| format!("read {}", file.display()))?;
     let pairs = text.lines().filter_map(|line| line.strip_suffix('"')?.split_once("=\""));

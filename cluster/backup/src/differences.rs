@@ -11,27 +11,17 @@ pub struct Difference {
     pub action: &'static str,
 }
 
-/// Returns the differences after a restore. `is_version_1` is true if any shard has cluster version 1.
-pub fn after_restore(is_version_1: bool) -> Vec<Difference> {
-    let (receipts, receipts_action) = if is_version_1 {
-        (
-            "Under cluster version 1, the numbers of lost receipts are issued again.",
-            "Run `rowctl upgrade finalize` before the API servers start.",
-        )
-    } else {
-        (
-            "Later receipts are lost, and are issued anew on request. Numbers begin at 1 in a new series, such as \
-             `2026-R1MZ3K9QXA-00001`, so none is issued twice.",
-            "Tell the sellers' accountants why the old series ends.",
-        )
-    };
+/// Returns the differences after a restore.
+pub fn after_restore() -> Vec<Difference> {
     #[rustfmt::skip]
     let all = [
         ("sales", "Later bookings are lost: their tickets are refused, and their seats are on sale again.",
          "Settle each charge in `rowctl lost-sale list`. Tell shops with their own provider to compare its charges."),
         ("refunds", "The API servers find later refunds at the provider, record them, and void their tickets.",
          "Start an API server, and wait for its log line `payments are reconciled after the restore`."),
-        ("receipts and credit notes", receipts, receipts_action),
+        ("receipts and credit notes", "Later receipts are lost, and are issued anew on request. Numbers begin at 1 in a new \
+          series, such as `2026-R1MZ3K9QXA-00001`, so none is issued twice.",
+         "Tell the sellers' accountants why the old series ends."),
         ("desk sales, desk refunds and shifts", "No provider knows the later ones. Tickets that were refunded at the \
           desk are valid again, and tills show the earlier sums.", "Enter them again from the desk's own records."),
         ("refunds paid in another way", "Those that were settled by hand later are owed again.", "Settle them again."),
@@ -40,8 +30,7 @@ pub fn after_restore(is_version_1: bool) -> Vec<Difference> {
          "Repeat them."),
         ("admissions and voided tickets", "Tickets that were scanned or voided later are valid again, like those of \
           orders that a review rejected later.", "Void and reject them again."),
-        ("booking references", "From cluster version 3 on, numbers skip ahead, so references (`BKG-…`) and ids of lost bookings are not used again.",
-         "If `rowctl upgrade status` shows an earlier version, finalise before you sell."),
+        ("booking references", "Numbers skip ahead, so references (`BKG-…`) and ids of lost bookings are not used again.", ""),
         ("events", "Later events, edits, prices, plans, seasons, renewals, blocked seats and cancellations are undone.",
          "Repeat them. Cancelling again pays no refund twice."),
         ("grace periods", "A cancellation that was pending is pending again for 24 hours, even if it was taken back or carried out later.",

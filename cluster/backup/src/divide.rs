@@ -28,7 +28,6 @@ use rowlock_proto::v1::backup_client::BackupClient;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
-use tonic::Code;
 use tonic::transport::Channel;
 
 use super::{Manifest, restore, source, time};
@@ -175,11 +174,7 @@ impl Division {
             let parts = stream::iter([first]).chain(rest);
             let Err(status) = replica.client.clone().stage(parts).await else { return Ok(()) };
             let is_of_the_network = std::error::Error::source(&status).is_some();
-            if status.code() == Code::Unimplemented {
-                bail!(
-                    "node {node} runs a release that can't divide a backup: upgrade the new nodes"
-                );
-            } else if !is_of_the_network
+            if !is_of_the_network
                 || failing.get_or_insert_with(Instant::now).elapsed() > RETRY_WAIT_MAX
             {
                 let failed = format!("send shard {shard} to node {node}");

@@ -50,7 +50,7 @@ use rowlock_proto::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-/// Version of the manifest and of the files that it names, for a backup that every release can read.
+/// Version of the manifest and of the files that it names, for a plain backup of cluster version 1.
 const FORMAT_FIRST: u32 = 1;
 /// Version for a backup that is encrypted, or above cluster version 1. Programs that would misread it refuse this.
 const FORMAT_SECOND: u32 = 2;
@@ -78,10 +78,10 @@ pub struct Manifest {
     /// Set if the backup was made without a majority. It may then lack writes from before `began`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub survivor: Option<survivor::Report>,
-    /// The history that the backup belongs to. Earlier programs don't write it.
+    /// The history that the backup belongs to. A stored backup may lack it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lineage: Option<lineage::Identity>,
-    /// `None` if no API server was known, as in the backups of earlier releases.
+    /// `None` if no API server was known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub api_files: Option<api_files::Summary>,
     /// By number.

@@ -10,7 +10,6 @@ use rowlock_cluster_admin as admin;
 use rowlock_cluster_admin::diagnosis::facts;
 use rowlock_proto::v1;
 use sha2::{Digest as _, Sha256};
-use tonic::Code;
 
 use super::Manifest;
 
@@ -81,7 +80,7 @@ pub(super) async fn claim(map: &v1::ClusterMap, backup: &v1::BackupOrigin) -> an
 }
 
 /// Tells the nodes of a take-over, or that there is none any more. Only `doctor` and `status` read it, so a failure stops
-/// nothing, and earlier versions need not know the call.
+/// nothing.
 pub(super) async fn record_take_over(map: &v1::ClusterMap, take_over: Option<v1::TakeOver>) {
     let request = v1::SetTakeOverRequest { take_over };
     let told = map.nodes.iter().map(async |node| {
@@ -103,17 +102,10 @@ async fn ask_all(
     nodes.sort_by_key(|node| node.node);
     let mut is_recorded = false;
     for node in nodes {
-        let recorded = match admin::backup(&node.addr).await?.claim_restore(request.clone()).await {
-            Ok(reply) => reply.into_inner().backup,
-            // Without the record, two restores of different backups could each fill some shards.
-            Err(status) if status.code() == Code::Unimplemented => anyhow::bail!(
-                "node {} runs a release that can't record which backup it gets: upgrade the new nodes",
-                node.node
-            ),
-            Err(status) => {
-                return Err(admin::status_error(status)).context(format!("node {}", node.node));
-            }
-        };
+        let reply = admin::backup(&node.addr).await?.claim_restore(request.clone()).await;
+        let reply =
+            reply.map_err(admin::status_error).with_context(|| format!("node {}", node.node))?;
+        let recorded = reply.into_inner().backup;
         match recorded {
             Some(other) if backup.is_none_or(|backup| other.id != backup.id) => bail!(
                 "the cluster is bound to another backup, and nothing was changed: node {} has {}, and this is {}. \

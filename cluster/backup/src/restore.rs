@@ -9,6 +9,9 @@
 //! - The backup has a cluster version that a node does not support: it is refused before anything is sent.
 //! - The backup is damaged: all files are checked before the first is sent.
 //! - The location does not take the record of the restore: no node is changed, so no successor sells unrecorded.
+//! - The backup is below the minimum cluster version, under whose rules lost references, receipt numbers and ticket
+//!   codes would be issued again: API servers wait, and the shards are raised as soon as a majority has their state.
+//! - That raise fails, or breaks off: the restore fails, and the next try does the rest.
 
 pub mod reconcile;
 mod summary;
@@ -24,6 +27,7 @@ use bytes::Bytes;
 use futures_util::future::try_join_all;
 use futures_util::{Stream, StreamExt as _, stream};
 use indicatif::ProgressBar;
+use rowlock_cluster_admin::upgrade::minimum;
 use rowlock_cluster_admin::{self as admin, majority};
 use rowlock_cluster_base::reporter::Reporter;
 use rowlock_proto::version::ClusterVersion;
@@ -57,9 +61,6 @@ pub struct Restored {
     /// True if an earlier run had left nothing to do in the cluster.
     #[serde(skip)]
     pub is_unchanged: bool,
-    /// True if the cluster's version lets new orders get the references of lost ones.
-    #[serde(skip)]
-    pub reuses_numbers: bool,
     /// `None` after a take-over.
     pub api_files: Option<Unpacked>,
 }
@@ -129,28 +130,39 @@ pub async fn begin(
         division.round(&[], &reporter.progress_of_bytes()).await?;
         division.begin(&backup, (moment, false), reporter).await?;
     }
+
+    // The other replicas and the placement may take long, and the shards sell meanwhile.
+    copied(&map, &begins, Replicas::Majority, reporter).await?;
+    let is_raised = raise_to_minimum(&map, reporter).await?;
+
     let shards = match left.is_empty() {
-        true => copied(&map, &begins, reporter).await?,
+        true => copied(&map, &begins, Replicas::All, reporter).await?,
         false => placed(&map, &begins, reporter).await?,
     };
     let ends = manifest.shard_ends();
     let reconciled = Box::pin(reconcile::run(endpoints, &ends, reporter)).await;
-    let is_unchanged = left.is_empty() && !reconciled.iter().any(|it| it.repaired);
-    let nodes = with_retries(|| statuses(&map)).await?;
-    let replicas = nodes.values().flat_map(|node| &node.replicas).filter(|it| it.applied_index > 0);
-    let version = replicas.map(|it| ClusterVersion::of(it.cluster_version)).min();
-    let differences = differences::after_restore(version == Some(ClusterVersion::V1));
+    let is_unchanged = left.is_empty() && !is_raised && !reconciled.iter().any(|it| it.repaired);
     Ok(Restored {
         cluster: hex::encode(&map.cluster),
         shards,
         moment,
-        differences,
+        differences: differences::after_restore(),
         api_files: None,
         ends,
         reconciled,
         is_unchanged,
-        reuses_numbers: version.is_some_and(|it| it < ClusterVersion::V3),
     })
+}
+
+/// Raises the restored shards that are below the minimum cluster version. Returns false if there was nothing to do.
+pub(super) async fn raise_to_minimum(
+    map: &v1::ClusterMap,
+    reporter: Reporter,
+) -> anyhow::Result<bool> {
+    let endpoints: Vec<String> = map.nodes.iter().map(|node| node.addr.clone()).collect();
+    Box::pin(minimum::raise(&endpoints, reporter)).await.context(
+        "the shards are restored, but may be below the minimum cluster version. Run this again before you sell",
+    )
 }
 
 /// Records a successor in its location, or warns that it has no record.
@@ -285,13 +297,14 @@ async fn statuses(map: &v1::ClusterMap) -> anyhow::Result<Statuses> {
     Ok(try_join_all(asked).await?.into_iter().collect())
 }
 
-/// Refuses a backup of a cluster version that a node does not support.
+/// Refuses a backup of `version` if a node does not support that, or the minimum to which the restore raises it.
 pub fn check_version(version: ClusterVersion, nodes: &Statuses) -> anyhow::Result<()> {
+    let version = version.max(ClusterVersion::MINIMUM);
     for (node, status) in nodes {
         let supported = ClusterVersion::of(status.cluster_version_max);
         ensure!(
             version <= supported,
-            "the backup has cluster version {version}, but node {node} supports only up to {supported}: install a \
+            "the backup needs cluster version {version}, but node {node} supports only up to {supported}: install a \
              later release on all nodes. Nothing was restored"
         );
     }
@@ -318,7 +331,7 @@ fn begun(shard: u32, nodes: &Statuses) -> impl Iterator<Item = (u64, &v1::Replic
 pub fn unrestored(begins: &[u64], nodes: &Statuses, is_recorded: bool) -> anyhow::Result<Vec<u32>> {
     let mut left = Vec::new();
     for (shard, &begins_at) in (0..).zip(begins) {
-        // Without a record, as after a restore by an earlier version, only the exact revision identifies a shard's state.
+        // Without a record of the backup, only the exact revision identifies a shard's state.
         let is_restored = |revision| revision == begins_at || (is_recorded && revision > begins_at);
         match begun(shard, nodes).max_by_key(|(_, replica)| replica.revision) {
             None => left.push(shard),
@@ -379,7 +392,7 @@ pub(super) async fn placed(
     begins: &[u64],
     reporter: Reporter,
 ) -> anyhow::Result<Vec<RestoredShard>> {
-    let mut shards = copied(map, begins, reporter).await?;
+    let mut shards = copied(map, begins, Replicas::All, reporter).await?;
     let endpoints: Vec<String> = map.nodes.iter().map(|node| node.addr.clone()).collect();
     if let Some(view) = Box::pin(admin::rebalance::finish_placement(&endpoints, reporter)).await {
         for shard in &mut shards {
@@ -390,24 +403,42 @@ pub(super) async fn placed(
     Ok(shards)
 }
 
-/// Waits until every replica has the state of its shard, which begins at the revision in `begins`.
+/// The replicas of each shard that a restore waits for.
+#[derive(Clone, Copy)]
+enum Replicas {
+    Majority,
+    All,
+}
+
+impl Replicas {
+    const fn count(self, shard: &v1::ShardEntry) -> usize {
+        match self {
+            Self::Majority => shard.replicas.len() / 2 + 1,
+            Self::All => shard.replicas.len(),
+        }
+    }
+}
+
+/// Waits until the `wanted` replicas have the state of their shard, which begins at the revision in `begins`.
 async fn copied(
     map: &v1::ClusterMap,
     begins: &[u64],
+    wanted: Replicas,
     reporter: Reporter,
 ) -> anyhow::Result<Vec<RestoredShard>> {
     let deadline = Instant::now() + COPIED_WAIT_MAX;
-    let replicas: usize = map.shards.iter().map(|shard| shard.replicas.len()).sum();
+    let replicas: usize = map.shards.iter().map(|shard| wanted.count(shard)).sum();
     let progress = reporter.progress("replicas");
     progress.set_length(replicas as u64);
     loop {
         // A node that loads a large state may be slow to answer.
-        let nodes = statuses(map).await.unwrap_or_default();
+        let answers = admin::statuses(map).await.into_iter();
+        let nodes: Statuses = answers.filter_map(|(node, status)| Some((node, status?))).collect();
         let restored = (0..).zip(begins).map(|(shard, &begins_at)| there(shard, begins_at, &nodes));
         let restored: Vec<RestoredShard> = restored.collect();
         // A shard that is being moved has more replicas for a while.
         let counts = restored.iter().zip(&map.shards);
-        let have: usize = counts.map(|(it, entry)| it.nodes.len().min(entry.replicas.len())).sum();
+        let have: usize = counts.map(|(it, entry)| it.nodes.len().min(wanted.count(entry))).sum();
         progress.set_position(have as u64);
         if have == replicas {
             progress.finish_and_clear();

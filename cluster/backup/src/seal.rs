@@ -24,7 +24,6 @@ use rowlock_proto::v1::seal::Stage;
 use serde::Serialize;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
-use tonic::Code;
 
 use super::keys::{RecipientArgs, Recipients};
 use super::lineage::succession::{give_up, successors_of_sealed};
@@ -241,13 +240,8 @@ impl Sealer {
     async fn ask(&self, node: &v1::NodeEntry, seal: Option<v1::Seal>) -> anyhow::Result<v1::Seal> {
         let request = v1::SetSealRequest { cluster: self.map.cluster.clone(), seal };
         let asked = timeout(NODE_WAIT_MAX, async {
-            match admin::log_archive(&node.addr).await?.set_seal(request).await {
-                Ok(reply) => Ok(reply.into_inner()),
-                Err(status) if status.code() == Code::Unimplemented => {
-                    Err(anyhow!("the node's release does not support sealing: upgrade the cluster"))
-                }
-                Err(status) => Err(admin::status_error(status)),
-            }
+            let reply = admin::log_archive(&node.addr).await?.set_seal(request).await;
+            anyhow::Ok(reply.map_err(admin::status_error)?.into_inner())
         });
         asked.await.context("no answer").flatten().with_context(|| format!("node {}", node.node))
     }

@@ -33,7 +33,6 @@ use rowlock_cluster_base::table::{or_dash, row, table};
 use rowlock_location::Location;
 use rowlock_proto::{backup, v1};
 use serde::{Deserialize, Serialize};
-use tonic::Code;
 
 use self::histories::{Selection, Source};
 use super::catalog::Catalog;
@@ -554,10 +553,6 @@ async fn running(
             Ok(Ok(survey)) => {
                 found.push(Survivor { place: Place::Running { addr }, survey, is_kept: false })
             }
-            Ok(Err(status)) if status.code() == Code::Unimplemented => bail!(
-                "the node at {addr} runs an earlier version, which can't do this. Stop it, and run this command on \
-                 its machine with --node-data and its data directory"
-            ),
             // The system's error reaches us only as text.
             Ok(Err(status)) if status.message().contains("No space left on device") => {
                 has_full_disk = true;

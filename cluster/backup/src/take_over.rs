@@ -47,7 +47,7 @@ pub struct TakenOver {
     pub old_cluster: String,
     /// The old shards' last entries, all of which were replayed.
     pub old_shards: Vec<End>,
-    /// From the old cluster's last sale until every new shard had a leader.
+    /// From the old cluster's last sale until every new shard had a leader, and at least the minimum version.
     pub pause_seconds: f64,
 }
 
@@ -188,7 +188,14 @@ impl TakeOver<'_> {
             (None, None) => self.follow().await?,
         };
         restore::serving(&self.map).await?;
+        let raised = restore::raise_to_minimum(&self.map, self.reporter).await;
         let served = *successor.served.get_or_insert_with(Timestamp::now);
+        if let Err(error) = raised {
+            // The shards take sales all the same, so a later run must not begin them a second time.
+            self.switch.put(&self.cluster, &successor).await?;
+            return Err(error);
+        }
+
         let moment = seal.paused.unwrap_or(served);
         let pause_seconds = served.duration_since(moment).as_secs_f64().max(0.0);
         self.reporter.note(&format!(
@@ -206,7 +213,6 @@ impl TakeOver<'_> {
             ends: Vec::new(),
             reconciled: Vec::new(),
             is_unchanged: false,
-            reuses_numbers: false,
         };
         Ok(TakenOver { restored, old_cluster, old_shards: seal.ends, pause_seconds })
     }

@@ -99,7 +99,7 @@ impl Sample {
         client.venue(theatre.id).await.is_ok()
     }
 
-    /// Makes a run of all events that share a name, unless the cluster is at version 1.
+    /// Makes a run of all events that share a name.
     async fn join_runs(&self, client: &Client) -> Result<(), Error> {
         let mut by_name: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for event in &self.events {
@@ -113,9 +113,8 @@ impl Sample {
             })
         });
         // A date of an earlier start may have been archived since.
-        let harmless = [ErrorCode::UpgradeNotFinalized, ErrorCode::EventNotFound];
         let mut errors = join_all(dates).await.into_iter().filter_map(Result::err);
-        let failed = errors.find(|error| !error.code().is_some_and(|it| harmless.contains(&it)));
+        let failed = errors.find(|error| error.code() != Some(ErrorCode::EventNotFound));
         failed.map_or(Ok(()), Err)
     }
 }

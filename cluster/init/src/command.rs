@@ -232,7 +232,7 @@ fn update(
     let _lock = folder::lock(dir)?;
     let mut setup = Setup::open(file, dir, system_resolver, reporter)?;
 
-    // Release 0.2.0 followed a changed `api.pictures`, so that needs no flag here.
+    // Unlike `apply`, this command follows a changed `api.pictures` without a flag.
     let old_place = setup.record.pictures.as_ref().map(|it| it.place.as_str());
     let places = old_place.zip(setup.plan.file.api.pictures.as_deref());
     let places =

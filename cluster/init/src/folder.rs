@@ -102,7 +102,8 @@ pub(super) fn create_keys(dir: &Path, plan: &ClusterPlan, cluster: &str) -> anyh
 
 /// Writes the rendered files. If this breaks off, it can be repeated.
 pub(super) fn write_all(dir: &Path, rendered: &Rendered) -> anyhow::Result<()> {
-    // The record comes first. In a folder of 0.2.0, the files that are replaced next are the only source of its facts.
+    // The record comes first. If the stored one was incomplete, the files that are replaced next were the only other source
+    // of its facts.
     write(&dir.join(Folder::RECORD), &serde_json::to_string_pretty(&rendered.record)?)?;
 
     let history = History::extend(dir, &rendered.state())?;

@@ -17,7 +17,7 @@ use sha2::{Digest as _, Sha256};
 
 const MARK_BYTES: usize = 12;
 
-/// The marks of a folder, oldest first. A folder of release 0.2.0 has none.
+/// The marks of a folder, oldest first. A stored folder may have none.
 #[derive(Clone, Debug, Default)]
 pub struct History(Vec<String>);
 

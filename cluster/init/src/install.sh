@@ -371,8 +371,7 @@ remove_other_units() {
     done
 }
 
-# The units get Type=notify from a link to a file of the package. Programs of 0.2.0 never notify, and systemd would kill
-# them for that. Their package lacks the file, so they also run after a rollback that leaves these units in place.
+# The units get Type=notify from a link to a file of the package. Without the package, they have no such link.
 install_units() {
     notify="$(readlink -m "$(dirname "$rowctl")/../share/rowlock/notify.conf")"
     for unit in $units; do
@@ -562,7 +561,7 @@ start_services() {
 }
 
 start_unit() {
-    # A unit may be waiting for its next restart, or have reached the start limit of an earlier release.
+    # A unit may be waiting for its next restart, or have reached a start limit.
     systemctl stop "$1"
     systemctl reset-failed "$1" 2>/dev/null || true
     systemctl enable --quiet --now "$1"

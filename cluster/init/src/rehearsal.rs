@@ -10,7 +10,7 @@
 //! | make the original seal itself | Its restore records nothing, and its script refuses `--take-over` |
 //! | sign tokens, tickets or webhooks that the original accepts | It signs with keys of its own |
 //! | be installed on the original's machines | Their addresses are refused here, and `install` refuses a host with a real cluster |
-//! | take the original's context or folder | It has its own name, which 0.2.0 refuses for this file too |
+//! | take the original's context or folder | It has its own name |
 //! | give its machines to the original | The original's folder refuses a file of a known rehearsal (`contexts`) |
 
 use std::collections::BTreeSet;

@@ -99,7 +99,7 @@ pub fn pending_restore(dir: &Path) -> Option<PathBuf> {
     Some(dir.join(SCRIPT)).filter(|it| it.is_file() && !dir.join(DONE).exists())
 }
 
-/// Records that a folder's cluster has data. The script of release 0.2.0 does not do that itself.
+/// Records that a folder's cluster has data. The script in a stored folder may not do that itself.
 pub fn note_restored(dir: &Path) -> anyhow::Result<()> {
     match pending_restore(dir) {
         Some(_) => folder::write(&dir.join(DONE), ""),

@@ -109,8 +109,7 @@ impl<'a> Settings<'a> {
     pub(super) fn api_variables(&self) -> String {
         let Self { plan, machine, .. } = self;
 
-        // The default port must not take /metrics away from the shop's address. It is a variable, because servers of
-        // 0.2.0 refuse an unknown setting in their file.
+        // The default port must not take /metrics away from the shop's address.
         let metrics = (!machine.has_given_metrics_port).then(|| {
             ("ROWLOCK_EXTRA_METRICS_LISTEN", machine.listener(Port::ApiMetrics).to_string())
         });

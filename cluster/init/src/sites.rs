@@ -18,7 +18,7 @@ use super::units::unit_name;
 #[derive(Clone, Debug)]
 pub struct Site {
     pub name: String,
-    /// Without brackets. `None` if the machine has left a folder of release 0.2.0, which did not record it.
+    /// Without brackets. `None` if the machine has left the file, and the stored record lacks its address.
     pub address: Option<String>,
     /// `None` for this computer.
     pub ssh: Option<String>,
@@ -176,7 +176,7 @@ impl Setup {
         let mut site = self.bare_site(name, shares_host);
         site.data_dir.clone_from(&known.data_dir);
 
-        // A folder of release 0.2.0 has only the addresses of the nodes that founded the cluster.
+        // A stored record may have only the addresses of the nodes that founded the cluster.
         let node_host = known.endpoint.as_deref().and_then(|it| Some(it.rsplit_once(':')?.0));
         let address = known.address.as_deref().or(node_host).map(|it| it.trim_matches(['[', ']']));
         let default_ssh = |host: &str| match &self.plan.file.install.ssh_user {

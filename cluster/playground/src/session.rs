@@ -46,7 +46,8 @@ pub struct Settings {
     /// Each node's memory for users, in MiB. With 0, users are always read from disk [default: the node's default].
     #[arg(long, value_parser = clap::value_parser!(u64).range(..=1 << 20))]
     user_cache_mib: Option<u64>,
-    /// Cluster version at which a new playground begins, to rehearse an upgrade [default: the newest].
+    /// Cluster version at which a new playground begins, to rehearse an upgrade. One below the minimum is raised to
+    /// that at once [default: the newest].
     #[arg(
         long,
         value_name = "VERSION",
@@ -181,7 +182,7 @@ pub async fn run(
         && matches!(survey.stage, Stage::Ready | Stage::Finalizing)
     {
         context.reporter.note(&format!(
-            "This playground's data is from an earlier release, so newer features are refused. To turn them on, with no \
+            "This playground is not at the newest cluster version, so newer features are refused. To turn them on, with no \
              way back: rowctl upgrade finalize --data {}",
             directory.root().display()
         ));

@@ -56,9 +56,7 @@ async fn send(request: RequestBuilder) -> anyhow::Result<Value> {
     };
     let status = response.status();
     let body: Value = response.json().await?;
-    // A cluster at version 1 has no brands, and does without.
-    let is_fine = status.is_success() || body["code"] == "upgrade-not-finalized";
-    ensure!(is_fine, "{status}: {}", body["detail"]);
+    ensure!(status.is_success(), "{status}: {}", body["detail"]);
     Ok(body)
 }
 

@@ -7,6 +7,7 @@ use anyhow::Context as _;
 use rowlock_client::types::ShardId;
 use rowlock_client::{Client, Config};
 use rowlock_cluster_admin as admin;
+use rowlock_cluster_admin::upgrade::minimum;
 use rowlock_cluster_backup::{Manifest, restore, source};
 use rowlock_cluster_base::context::state::{
     self, ApiProcess, NodeProcess, PlaygroundPlan, Running,
@@ -231,16 +232,22 @@ async fn start_all(
         state::write_plan(directory, plan)?;
     }
     unless_exited(directory, running, Box::pin(serving(directory, plan))).await?;
+
+    let is_sealed = is_sealed(plan).await;
+    if is_sealed {
+        reporter.note("warning: the cluster is sealed, and sells nothing: see `rowctl doctor`");
+    } else {
+        // The API servers would wait for it, and so would the placement by zones.
+        let raised = async { minimum::raise(&plan.endpoints(), reporter).await.map(drop) };
+        unless_exited(directory, running, Box::pin(raised)).await?;
+    }
+
     if is_new && !plan.zones.is_empty() {
         admin::rebalance::finish_placement(&plan.endpoints(), reporter).await;
     }
     if let Some(withheld) = request.isolation(plan).filter(|_| request.apis > 0) {
         reporter.note(&isolation::note(directory, &withheld));
         Box::pin(isolation::forget_original(directory, plan)).await;
-    }
-    let is_sealed = is_sealed(plan).await;
-    if is_sealed {
-        reporter.note("warning: the cluster is sealed, and sells nothing: see `rowctl doctor`");
     }
     for number in 0..request.apis {
         let port = u64::from(request.http_port) + number;

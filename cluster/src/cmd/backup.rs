@@ -100,8 +100,7 @@ enum Action {
     Abandon(abandon::Args),
     /// Merge the small files of the log archive into one for each hour. Needs no key.
     ///
-    /// An archiver does this by itself once the location has a backup of cluster version 3. Earlier releases can't
-    /// restore from merged files. It is safe to interrupt, and beside any other command.
+    /// An archiver does this by itself. It is safe to interrupt, and beside any other command.
     Merge(merge::Args),
     /// Make a key for encrypting backups: the secret key in FILE, and the public key in FILE.pub.
     Keygen {

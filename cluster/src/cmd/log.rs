@@ -43,7 +43,7 @@ enum Action {
         shard: u32,
         /// The entry that `rowctl status` names.
         index: u64,
-        /// Go on although a crashed, empty or older replica, or a silent non-voter, may have acknowledged the entry.
+        /// Go on although a crashed or empty replica, or a silent non-voter, may have acknowledged the entry.
         #[arg(long)]
         accept_loss: bool,
         /// Do not ask for confirmation. Required without a terminal.

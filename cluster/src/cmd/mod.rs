@@ -107,7 +107,6 @@ pub enum Command {
     /// Back up a cluster, archive its log, and restore any time into a new cluster.
     Backup(backup::Args),
     /// List the charges whose booking is lost, and refund them or tick them off.
-    #[command(alias = "lost-sales")]
     LostSale(backup::lost_sale::Args),
     /// Show the nodes' clocks, or accept a time that they refuse.
     Clock(clock::Args),
@@ -177,8 +176,6 @@ impl Command {
 /// Runs a command, and returns its exit code.
 pub fn main(cli: Cli) -> ExitCode {
     let wanted = rowlock_proto::log::filter(|name| std::env::var(name).ok());
-    let wanted =
-        wanted.map(|filter| rowlock_proto::log::with_crates_as_modules(&filter, "rowlock_cluster"));
     let filter = wanted.and_then(|wanted| EnvFilter::try_new(wanted).ok());
     let filter = filter.unwrap_or_else(|| EnvFilter::new("warn"));
     tracing_subscriber::fmt()

@@ -25,19 +25,30 @@ enum Action {
         /// Do not ask for confirmation. Required without a terminal.
         #[arg(long, short)]
         yes: bool,
+        /// Raise the cluster only to the minimum version, which this release's API servers need.
+        ///
+        /// This needs only a majority of each shard, and asks nothing: you can still go back to the previous release.
+        #[arg(long)]
+        minimum: bool,
     },
 }
 
 pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {
-    let Action::Finalize { yes } = args.action else {
+    let Action::Finalize { yes, minimum } = args.action else {
         let survey = upgrade::status(context).await?;
         output.show(&survey, text)?;
         return Ok(survey.nodes.iter().all(|node| node.alive));
     };
-    match upgrade::finalize(context, yes).await? {
+
+    let finalized = match minimum {
+        true => Box::pin(upgrade::finalize_minimum(context)).await?,
+        false => Box::pin(upgrade::finalize(context, yes)).await?,
+    };
+    match finalized {
         Finalized::Already(survey) => output.show(&survey, Survey::advice)?,
         Finalized::Now(survey) => output.show(&survey, |it| {
-            format!("Cluster version {} is in force in all shards.", it.target_version)
+            let version = it.cluster_version.unwrap_or(it.minimum_version);
+            format!("Cluster version {version} is in force in all shards.")
         })?,
     }
     Ok(true)

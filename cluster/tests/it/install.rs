@@ -158,7 +158,7 @@ fn units_wait_for_a_notification_only_if_the_package_sends_one() {
     host.run(INSTALL).exits(0);
     assert_eq!(waiting_units(), 3);
 
-    // This is a rollback to 0.2.0.
+    // These programs come without the package's file.
     fs::remove_file(packaged).unwrap();
     assert_eq!(waiting_units(), 0);
     host.run(INSTALL).exits(0);

@@ -1,4 +1,4 @@
-//! `rowctl upgrade` on a playground that begins at cluster version 1.
+//! `rowctl upgrade` on playgrounds that begin at an old cluster version.
 
 use std::path::Path;
 use std::time::Duration;
@@ -20,7 +20,7 @@ fn formats(data: &Path) -> [Value; 3] {
 }
 
 #[test]
-fn old_playground_keeps_its_version_until_it_is_finalised_with_all_nodes_up() {
+fn old_playground_is_raised_to_the_minimum_and_finalised_only_with_all_nodes_up() {
     let cluster = Playground::start("--apis 0 --initial-cluster-version 1");
     let data = &cluster.data;
     cluster.json("playground stop");
@@ -28,15 +28,15 @@ fn old_playground_keeps_its_version_until_it_is_finalised_with_all_nodes_up() {
     // No command was ever applied, and still the shards are not taken for new ones.
     cluster.up("--apis 0").exits(0).notes("rowctl upgrade finalize");
     let status = cluster.json("upgrade status");
-    assert_eq!((&status["stage"], &status["cluster_version"]), (&"ready".into(), &1.into()));
-    assert_eq!(status["can_go_back"], true);
+    assert_eq!((&status["stage"], &status["cluster_version"]), (&"ready".into(), &4.into()));
+    assert_eq!((&status["can_go_back"], &status["below_minimum"]), (&true.into(), &false.into()));
     rowlock_proto::name_commit!();
     assert_eq!(cluster.json("status")["nodes"][0]["version"], rowlock_proto::build::VERSION);
     assert!(rowctl(&["--version"]).stdout.contains(rowlock_proto::build::commit()));
 
     cluster.kill(3);
     cluster.run("upgrade finalize").exits(1).notes("node 3 does not answer");
-    assert_eq!(formats(data), [1, 1, 1]);
+    assert_eq!(formats(data), [4, 4, 4]);
 
     cluster.json("playground restart-node --node 3");
     cluster.retry("status");
@@ -52,18 +52,17 @@ fn old_playground_keeps_its_version_until_it_is_finalised_with_all_nodes_up() {
     assert!(logs.concat().lines().any(is_audit));
 }
 
-/// The names under which API servers of releases 0.1.0 and 0.2.0 ask for leases.
-const HOLDER_V2: &str = "api-4711-0123456789abcdef";
-const HOLDER_V3: &str = "api-4712-0123456789abcdef-v3";
+/// The name under which an API server of the previous release asks for leases.
+const PREVIOUS_HOLDER: &str = "api-4711-0123456789abcdef-v4";
 
 /// Asks for a lease as an API server does. The connection ends with the runtime.
-fn connect_earlier_api_server(cluster: &Playground, holder: &str) -> (Runtime, Client) {
+fn connect_earlier_api_server(cluster: &Playground) -> (Runtime, Client) {
     let runtime = Runtime::new().unwrap();
     let client = runtime.block_on(cluster.client());
     let answer = runtime.block_on(client.lease_consumer(
         ShardId(0),
         CONSUMER,
-        holder,
+        PREVIOUS_HOLDER,
         Duration::from_secs(20),
     ));
     assert!(matches!(answer, Ok(_) | Err(Error::Refused(_))), "{answer:?}");
@@ -72,20 +71,15 @@ fn connect_earlier_api_server(cluster: &Playground, holder: &str) -> (Runtime, C
 
 #[test]
 fn finalize_is_refused_until_an_earlier_api_server_is_gone() {
-    let cluster = Playground::start("--nodes 1 --shards 1 --initial-cluster-version 3");
-    let too_old = connect_earlier_api_server(&cluster, HOLDER_V2);
+    let cluster = Playground::start("--nodes 1 --shards 1 --initial-cluster-version 4");
+    let previous = connect_earlier_api_server(&cluster);
     cluster.run("upgrade finalize").exits(1).notes("the API server at 127.0.0.1 (pid 4711)");
-    cluster.await_diagnosis(Some("api-server-outdated"));
-
-    drop(too_old);
-    let previous = connect_earlier_api_server(&cluster, HOLDER_V3);
-    cluster.run("upgrade finalize").exits(1).notes("the API server at 127.0.0.1 (pid 4712)");
-    let status = cluster.json("upgrade status");
-    assert_eq!((&status["stage"], &status["cluster_version"]), (&"upgrading".into(), &3.into()));
+    let status = cluster.json("upgrade finalize --minimum");
+    assert_eq!((&status["stage"], &status["cluster_version"]), (&"upgrading".into(), &4.into()));
 
     drop(previous);
     cluster.retry("upgrade finalize --yes");
 
-    let _started_again = connect_earlier_api_server(&cluster, HOLDER_V3);
+    let _started_again = connect_earlier_api_server(&cluster);
     cluster.await_diagnosis(Some("api-server-outdated"));
 }

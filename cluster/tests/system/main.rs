@@ -14,6 +14,7 @@ mod full_disk;
 mod halted_replicas;
 mod maintenance;
 mod members;
+mod minimum_version;
 mod money;
 mod node_transport;
 mod publish;

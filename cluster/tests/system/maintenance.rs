@@ -12,7 +12,7 @@ use crate::support::sale::{Sale, make_events};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_without_leaders_is_compacted_while_sales_go_on() {
-    let cluster = Playground::start("--apis 0 --shards 3 --initial-cluster-version 2");
+    let cluster = Playground::start("--apis 0 --shards 3");
     let sale = Sale::start(cluster.client().await, 3, Duration::from_millis(20)).await;
     cluster.json("node drain 2 --leaders-only");
     cluster.run("shard transfer-leader 0 --to 2").exits(1).notes("--leaders-only --undo");

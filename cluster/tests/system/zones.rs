@@ -175,7 +175,7 @@ async fn p10_new_and_dead_nodes_get_and_lose_their_replicas_without_a_command() 
 }
 
 #[test]
-fn cluster_of_version_1_stores_no_zones_and_rebuilds_nothing_until_it_is_finalised() {
+fn cluster_of_version_1_stores_no_zones_and_rebuilds_nothing_until_it_is_raised() {
     require_servers();
     let dir = tempfile::tempdir().unwrap();
     let flags = "--initial-cluster-version 1 --replicas 1 --rebuild-after-seconds 1";
@@ -190,7 +190,10 @@ fn cluster_of_version_1_stores_no_zones_and_rebuilds_nothing_until_it_is_finalis
     assert!(!record.exists());
 
     let second = founders.start(2, "b");
-    eventually(|| cluster.run("upgrade finalize --yes"), |it| it.is_success() && record.exists());
+    eventually(
+        || cluster.run("upgrade finalize --minimum"),
+        |it| it.is_success() && record.exists(),
+    );
     drop(second);
     assert_eq!(each(&shown("node list", &cluster), "zone"), json!(["a", "b"]));
 }

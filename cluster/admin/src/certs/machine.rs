@@ -29,7 +29,7 @@ impl Machine {
             .map(|it| Self { name: it.name.clone(), node: it.node.as_ref().map(|node| node.id) })
             .collect();
 
-        // A folder of release 0.2.0 has no inventory, and no inventory has a machine that was taken out of the file.
+        // The inventory lacks the machines that were taken out of the file, and may itself be missing.
         let dir = folder.dir.join("machines");
         let entries = std::fs::read_dir(&dir).into_iter().flatten().flatten();
         let mut names: Vec<_> =

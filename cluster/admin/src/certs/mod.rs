@@ -291,7 +291,7 @@ impl Authority {
             cert.display()
         );
 
-        // Earlier versions kept no copy.
+        // A stored folder may lack the copy.
         self.keep(identity, &std::fs::read_to_string(&cert)?, &old)?;
         self.make(identity, scope, hosts.unwrap_or(&old.hosts), days)
     }

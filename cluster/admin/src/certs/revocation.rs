@@ -129,7 +129,7 @@ impl Authority {
         }
     }
 
-    /// Revokes the predecessors of each revoked certificate, which earlier versions left valid.
+    /// Revokes the predecessors of each revoked certificate, which a stored list may have left valid.
     fn add_listed_names(&self, names: &mut Vec<RevokedName>) -> anyhow::Result<()> {
         let (revoked, valid): (Vec<_>, Vec<_>) =
             list(&self.dir)?.into_iter().partition(|it| it.state == State::Revoked);
@@ -167,7 +167,7 @@ impl Authority {
         let before = self.ca_text()?;
         let authorities = before.split(REVOKED).next().unwrap_or_default().lines();
         let authorities = authorities.filter(|line| !RevokedName::is_line(line)).map(str::to_owned);
-        // The names come before the list: earlier versions keep that part when they replace the list.
+        // The names come before the list, in the part that stays when the list is replaced.
         let lines: Vec<_> = authorities.chain(names.iter().map(RevokedName::to_string)).collect();
         let text = format!("{}\n{}", lines.join("\n"), files::pem("X509 CRL", list.der()));
         files::write(&ca_cert(&self.dir), &text)

@@ -3,13 +3,9 @@
 //! An administrator's computer may not reach the servers' ports. So announcements decide whether a server runs, and a
 //! direct probe only adds to them: one that gets no answer shows nothing.
 //!
-//! | release | announces | is recognised by |
-//! |---|---|---|
-//! | from 0.3.0 | its readiness, payment providers and certificate | the name in its certificate |
-//! | 0.2.0, or any with nodes of 0.2.0 | its host name, address, version and keys | its address, or else counted |
-//! | earlier | nothing; the nodes notice its requests | counted |
+//! A server is recognised by the name in its certificate, or else by its address.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
@@ -19,7 +15,6 @@ use reqwest::StatusCode;
 use reqwest::redirect::Policy;
 use rowlock_cluster_base::socket;
 use rowlock_cluster_base::table::{or_dash, row, table};
-use rowlock_proto::build;
 use rowlock_proto::v1;
 use rowlock_proto::v1::api_server_health::Readiness;
 use rowlock_registry::presence;
@@ -29,11 +24,9 @@ use super::facts::{Facts, ask};
 use super::target::Target;
 use super::{printable, reach, span};
 use crate::majority::named;
-use crate::upgrade::earlier_api_servers;
 
 /// Calls to a provider that fail for this long are more than a lost connection.
 const PAYMENTS_FAILING_MS_MAX: u64 = 10_000;
-const PROBE_DETAIL_CHARS_MAX: usize = 200;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -51,8 +44,6 @@ pub enum State {
     Stopped,
     /// The server is expected, but no node has heard of it lately.
     Missing,
-    /// Too few servers run, and they can't be told apart.
-    Unknown,
 }
 
 impl State {
@@ -66,7 +57,6 @@ impl State {
             Self::Silent => "silent",
             Self::Stopped => "stopped",
             Self::Missing => "missing",
-            Self::Unknown => "unknown",
         }
     }
 
@@ -98,16 +88,9 @@ pub struct ApiServer {
     pub(super) host: Option<String>,
     #[serde(skip)]
     pub(super) announcement: Option<v1::ApiServer>,
+    /// True if it has answered a probe. Only a server that does not announce itself is probed.
     #[serde(skip)]
-    pub(super) probe: Option<Probe>,
-}
-
-/// An answer of `/readyz`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Probe {
-    Ready,
-    /// Contains the reason that the server gave.
-    NotReady(String),
+    pub(super) answers: bool,
 }
 
 /// A server of the cluster file or the playground.
@@ -176,9 +159,9 @@ impl Expected {
     }
 
     /// Returns the row of this server while no announcement is known to be its own.
-    fn unannounced(&self, state: State) -> ApiServer {
+    fn unannounced(&self) -> ApiServer {
         let name = printable(self.url.trim_start_matches("http://"));
-        ApiServer { name, state, running: state == State::NotReady, ..ApiServer::default() }
+        ApiServer { name, state: State::Missing, ..ApiServer::default() }
     }
 
     /// Adds the facts from the cluster file or the playground to a row.
@@ -186,16 +169,7 @@ impl Expected {
         server.number = Some(self.number);
         server.machine.clone_from(&self.machine);
         server.host = Some(self.host.clone());
-        server.probe = facts.probes.get(&self.url).cloned();
-
-        match (&server.probe, server.state) {
-            (Some(Probe::Ready), State::Running) => server.state = State::Ready,
-            (Some(Probe::NotReady(detail)), State::Running | State::NotReady) => {
-                server.state = State::NotReady;
-                server.reason = Some(printable(detail));
-            }
-            _ => {}
-        }
+        server.answers = facts.answering_urls.contains(&self.url);
         server
     }
 }
@@ -288,17 +262,6 @@ impl ApiServer {
     }
 }
 
-/// Names the servers of earlier releases, if any is too old to announce itself.
-///
-/// Nodes name a server by its process, and announcements by its port, so only their numbers can be compared.
-pub(super) fn unannounced(facts: &Facts) -> BTreeSet<String> {
-    let earlier = earlier_api_servers(facts.later.readings().map(|(_, reading)| &reading.status));
-    let announced = facts.api_servers.iter().filter(|server| !server.stopped);
-    let announced = announced.filter(|server| !server.build.starts_with(build::VERSION));
-
-    if earlier.len() > announced.count() { earlier } else { BTreeSet::new() }
-}
-
 /// Returns true if a cluster file or a playground says which servers the cluster should have.
 pub(super) const fn are_listed(target: &Target) -> bool {
     target.inventory.is_some() || target.processes.is_some()
@@ -311,12 +274,13 @@ pub(super) fn list(facts: &Facts) -> Vec<ApiServer> {
     // A server that has moved to another name leaves its last announcement behind, so the newest counts.
     let mut others: Vec<&v1::ApiServer> = facts.api_servers.iter().collect();
     others.sort_by_key(|server| (!is_running(server), server.age_ms));
-    let (mut servers, mut unmatched) = (Vec::new(), Vec::new());
+    let mut servers = Vec::new();
     for one in &expected {
-        match others.iter().position(|server| one.is(server, &expected)) {
-            Some(at) => servers.push(one.complete(ApiServer::announced(others.remove(at)), facts)),
-            None => unmatched.push(one),
-        }
+        let server = match others.iter().position(|server| one.is(server, &expected)) {
+            Some(at) => ApiServer::announced(others.remove(at)),
+            None => one.unannounced(),
+        };
+        servers.push(one.complete(server, facts));
     }
 
     let is_left_behind = |server: &v1::ApiServer| {
@@ -325,75 +289,41 @@ pub(super) fn list(facts: &Facts) -> Vec<ApiServer> {
     };
     others.retain(|server| !is_left_behind(server));
     others.sort_by(|one, other| one.name.cmp(&other.name));
-    let mut others: Vec<_> = others.into_iter().map(ApiServer::announced).collect();
-    others.extend(unannounced(facts).iter().map(|name| ApiServer {
-        name: printable(name),
-        running: true,
-        ..ApiServer::default()
-    }));
+    servers.extend(others.into_iter().map(ApiServer::announced));
 
-    let nameless = others.iter().filter(|it| it.running && it.health().is_none()).count();
-    servers.extend(absent(&unmatched, nameless, facts));
-    servers.sort_by_key(|server| server.number);
-    servers.extend(others);
     for server in &mut servers {
         server.check_reach(facts);
     }
     servers
 }
 
-/// Returns rows for the expected servers that have no announcement, except for those that are among the `nameless`
-/// running servers of earlier releases.
-fn absent(unmatched: &[&Expected], nameless: usize, facts: &Facts) -> Vec<ApiServer> {
-    let (answering, quiet): (Vec<&Expected>, Vec<&Expected>) =
-        unmatched.iter().copied().partition(|one| facts.probes.contains_key(&one.url));
-    let row = |one: &Expected, state: State| one.complete(one.unannounced(state), facts);
-
-    let mut rows = Vec::new();
-    for (position, &one) in answering.iter().enumerate() {
-        if position >= nameless {
-            rows.push(row(one, State::Missing));
-        } else if facts.probes.get(&one.url) != Some(&Probe::Ready) {
-            rows.push(row(one, State::NotReady));
-        }
-    }
-
-    let nameless_left = nameless.saturating_sub(answering.len());
-    if quiet.len() > nameless_left {
-        let state = if nameless_left == 0 { State::Missing } else { State::Unknown };
-        rows.extend(quiet.into_iter().map(|one| row(one, state)));
-    }
-    rows
-}
-
-/// Asks the expected servers whose announcements do not tell their readiness. Returns the answers by URL.
-pub(super) async fn probe(target: &Target, announced: &[v1::ApiServer]) -> BTreeMap<String, Probe> {
+/// Asks the expected servers that don't announce themselves as running. Returns the URLs of those that answer.
+pub(super) async fn probe(target: &Target, announced: &[v1::ApiServer]) -> BTreeSet<String> {
     let expected = expected(target).unwrap_or_default();
-    let telling = || announced.iter().filter(|it| is_running(it) && it.health.is_some());
+    let telling = || announced.iter().filter(|it| is_running(it));
     let untold = expected.iter().filter(|one| !telling().any(|server| one.is(server, &expected)));
     let urls: Vec<&str> = untold.map(|one| one.url.as_str()).collect();
     if urls.is_empty() {
-        return BTreeMap::new();
+        return BTreeSet::new();
     }
 
-    let Ok(http) = socket::http().redirect(Policy::none()).build() else { return BTreeMap::new() };
-    let answers = join_all(urls.iter().map(|url| ask(readiness(&http, url)))).await;
+    let Ok(http) = socket::http().redirect(Policy::none()).build() else { return BTreeSet::new() };
+    let answers = join_all(urls.iter().map(|url| ask(check_answer(&http, url)))).await;
     let by_url = urls.into_iter().zip(answers);
-    by_url.filter_map(|(url, answer)| Some((url.to_owned(), answer.ok()?))).collect()
+    by_url.filter(|(_, answer)| answer.is_ok()).map(|(url, _)| url.to_owned()).collect()
 }
 
 /// Fails unless the answer is that of an API server: a proxy or another program may have its port.
-async fn readiness(http: &reqwest::Client, url: &str) -> anyhow::Result<Probe> {
+async fn check_answer(http: &reqwest::Client, url: &str) -> anyhow::Result<()> {
     let mut reply = http.get(format!("{url}/readyz")).send().await?;
     let body = reply.chunk().await?.unwrap_or_default();
     if reply.status() == StatusCode::OK && body.starts_with(b"ready") {
-        return Ok(Probe::Ready);
+        return Ok(());
     }
 
     let problem: serde_json::Value = serde_json::from_slice(&body)?;
     anyhow::ensure!(problem["code"] == "unavailable", "the answer says nothing of readiness");
-    let detail = problem["detail"].as_str().unwrap_or_default();
-    Ok(Probe::NotReady(detail.chars().take(PROBE_DETAIL_CHARS_MAX).collect()))
+    Ok(())
 }
 
 /// Formats up to `rows_max` servers, followed by a blank line. If some are left out, those that can't sell come first.
@@ -416,7 +346,6 @@ pub(super) fn text(servers: &[ApiServer], now: Timestamp, rows_max: usize) -> St
 }
 
 fn cells(server: &ApiServer, now: Timestamp) -> Vec<String> {
-    let unknown_version = if server.running { "an earlier release" } else { "-" };
     let keys = server.keys_fit.map(|fit| if fit { "fit" } else { "differ" });
     let certificate = server.certificate_expires.map(|expires| {
         let left_s = expires.duration_since(now).as_secs_f64();
@@ -427,7 +356,7 @@ fn cells(server: &ApiServer, now: Timestamp) -> Vec<String> {
     row![
         server.name,
         or_dash(server.machine.as_deref().map(printable)),
-        server.version.as_deref().unwrap_or(unknown_version),
+        or_dash(server.version.as_deref()),
         or_dash(keys),
         or_dash(certificate),
         format_args!("{}{reason}", server.state.label())

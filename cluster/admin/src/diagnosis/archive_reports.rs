@@ -58,7 +58,6 @@ pub fn newest(round: &Round) -> BTreeMap<&str, ArchiveReport<'_>> {
             };
             let tasks = || own("rowlock_backup_task_failing");
 
-            // A node of an earlier release knows less.
             let restorable =
                 own("rowlock_backup_restorable_timestamp_seconds").next().map(|it| it.value);
             let known = all.entry(location).or_default();

@@ -183,7 +183,7 @@ fn redact_inventory(inventory: Inventory) -> Inventory {
 /// Copies the fields that are known to be safe. A field that is added later stays out until it is named here.
 fn redact_status(status: v1::StatusReply) -> v1::StatusReply {
     let replicas = status.replicas.into_iter().map(|replica| v1::ReplicaStatus {
-        fault: match replica.halted_entry() {
+        fault: match replica.halted_index {
             Some(index) => format!("group is halted at entry {index}: {REDACTED}"),
             None if replica.fault.is_empty() => String::new(),
             None => REDACTED.to_owned(),

@@ -199,7 +199,7 @@ impl<'a> Commands<'a> {
     pub(super) fn unlisted_backup_log(self) -> String {
         match self.pod(Process::Backup, None) {
             Some(pod) => pod.kubectl("logs", &format!("--tail {LOG_LINES}")),
-            None => format!("journalctl -u rowlock-backup-run -u rowlock-archive -n {LOG_LINES}"),
+            None => format!("journalctl -u rowlock-backup-run -n {LOG_LINES}"),
         }
     }
 

@@ -1,6 +1,6 @@
 //! Asks all nodes at once, each call within a deadline, and keeps their answers or the reasons for their silence.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use rowlock_proto::v1;
 use rowlock_registry::presence;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::api_servers::{self, Probe};
+use super::api_servers;
 use super::metrics::Metrics;
 use super::printable;
 use super::reach::{self, Ages};
@@ -42,8 +42,6 @@ pub enum Silence {
     Refused,
     #[error("no answer came in time")]
     TimedOut,
-    #[error("its version lacks this call")]
-    Old,
     #[error("{0}")]
     Other(String),
 }
@@ -54,13 +52,10 @@ impl Silence {
             .chain()
             .filter_map(|it| Some(it.downcast_ref::<std::io::Error>()?.kind()))
             .collect();
-        let code = error.downcast_ref::<tonic::Status>().map(tonic::Status::code);
         if kinds.contains(&ErrorKind::ConnectionRefused) {
             Self::Refused
         } else if kinds.contains(&ErrorKind::TimedOut) {
             Self::TimedOut
-        } else if code == Some(tonic::Code::Unimplemented) {
-            Self::Old
         } else {
             let root = error.root_cause();
             let status = root.downcast_ref::<tonic::Status>();
@@ -232,8 +227,8 @@ pub struct Facts {
     pub announcement_ages: BTreeMap<u64, Ages>,
     /// True if no node has sent its announcements, so that nothing is known of API servers.
     pub lacks_announcements: bool,
-    /// Answers of API servers by their URL.
-    pub probes: BTreeMap<String, Probe>,
+    /// The expected API servers that answer, although they don't announce themselves.
+    pub answering_urls: BTreeSet<String>,
     /// Set by a caller that has read a location, or tried to.
     pub restorable: Option<Result<Restorable, String>>,
     /// Set by a caller that has read the folder's location.
@@ -288,7 +283,7 @@ impl Facts {
         }
         let lacks_announcements = lists.iter().all(Result::is_err);
         let announced = presence::newest(lists.into_iter().flatten());
-        let probes = Box::pin(api_servers::probe(&target, &announced)).await;
+        let answering_urls = Box::pin(api_servers::probe(&target, &announced)).await;
 
         Self {
             now,
@@ -299,7 +294,7 @@ impl Facts {
             api_servers: announced,
             announcement_ages,
             lacks_announcements,
-            probes,
+            answering_urls,
             earlier,
             later,
             restorable: None,

@@ -39,7 +39,7 @@ pub async fn watch(
     }
 }
 
-/// Returns the busiest events. Old nodes report none, and a read-only certificate gets none.
+/// Returns the busiest events. A read-only certificate gets none.
 async fn events(map: &v1::ClusterMap, limit: u32) -> Vec<Event> {
     let asked = map.nodes.iter().map(|node| {
         facts::ask(async move {

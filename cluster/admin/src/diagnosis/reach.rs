@@ -29,8 +29,7 @@ pub(super) fn unreached_nodes(facts: &Facts, newest: &v1::ApiServer) -> BTreeSet
         let Some(ages) = facts.announcement_ages.get(&node) else { continue };
         let has_missed = match ages.get(&newest.name) {
             Some(age_ms) => age_ms.saturating_sub(newest.age_ms) > MISSED_MS_MAX,
-            // An idle server of 0.2.0 may never learn of a new node.
-            None => newest.health.is_some() && is_known_to_servers(reading),
+            None => is_known_to_servers(reading),
         };
 
         if has_missed && !reading.status.replicas.is_empty() {

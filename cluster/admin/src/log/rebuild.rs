@@ -13,13 +13,12 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, anyhow, bail, ensure};
+use anyhow::{Context as _, bail, ensure};
 use futures_util::stream;
 use rowlock_cluster_base::context::Context;
 use rowlock_proto::v1;
 use serde::Serialize;
 use tokio::sync::mpsc;
-use tonic::Code;
 
 use super::{Replica, ask};
 use crate::majority::{leader_rank, named};
@@ -99,8 +98,8 @@ pub async fn rebuild(context: &Context, shard: u32) -> anyhow::Result<Rebuilt> {
 /// Returns a halted replica, and the running ones that have applied its entry, furthest first.
 pub fn next_copy(replicas: &[Replica]) -> Option<(&Replica, Vec<&Replica>)> {
     replicas.iter().find_map(|halted| {
-        let entry = halted.status.halted_entry()?;
-        let running = replicas.iter().filter(|it| it.status.halted_entry().is_none());
+        let entry = halted.status.halted_index?;
+        let running = replicas.iter().filter(|it| it.status.halted_index.is_none());
         let mut sources: Vec<_> = running.filter(|it| it.status.applied_index >= entry).collect();
         sources.sort_by_key(|it| Reverse(it.status.applied_index));
         (!sources.is_empty()).then_some((halted, sources))
@@ -108,7 +107,7 @@ pub fn next_copy(replicas: &[Replica]) -> Option<(&Replica, Vec<&Replica>)> {
 }
 
 fn check_none_halted(replicas: &[Replica], shard: u32) -> anyhow::Result<()> {
-    if let Some(entry) = replicas.iter().filter_map(|it| it.status.halted_entry()).max() {
+    if let Some(entry) = replicas.iter().filter_map(|it| it.status.halted_index).max() {
         bail!(
             "no running replica of shard {shard} has applied entry {entry}, so there is nothing to copy. Install a \
              fixed version, or else run `rowctl log skip {shard} {entry}`"
@@ -143,12 +142,7 @@ async fn copy(
     };
     let write = async {
         let reply = target.rebuild_replica(stream::poll_fn(move |cx| parts.poll_recv(cx))).await;
-        reply.map_err(|status| match status.code() {
-            Code::Unimplemented => {
-                anyhow!("node {} runs an earlier version: upgrade it first", to.node)
-            }
-            _ => crate::status_error(status),
-        })
+        reply.map_err(crate::status_error)
     };
     let ((), reply) = tokio::try_join!(read, write)?;
     Ok(Copied { node: to.node, from_node: from.node, applied_index: reply.get_ref().applied_index })

@@ -27,7 +27,7 @@ pub fn revoke_command(context: &Context, folder: &Folder, machine: &str) -> Stri
 
 /// Returns lines that name the secrets which a lost machine had besides its certificates, if it had any.
 pub fn other_secrets(context: &Context, folder: &Folder, machine: &str) -> Vec<String> {
-    // The machine's own files also tell this after it has left the cluster file, and in a folder of 0.2.0.
+    // The machine's own files also tell this after it has left the cluster file.
     let config = folder.dir.join("machines").join(machine).join("config");
     let has_credentials = |file: &str| {
         fs::read_to_string(config.join(file)).is_ok_and(|it| it.contains("AWS_SECRET_ACCESS_KEY="))

@@ -64,7 +64,7 @@ fn copy_ca(folder: &Folder) -> anyhow::Result<Option<String>> {
     Ok(Some(text))
 }
 
-/// A folder of release 0.2.0 does not tell which of its machines have left the file.
+/// A folder without an inventory does not tell which of its machines have left the file.
 fn listed_machines(folder: &Folder) -> Vec<String> {
     match &folder.inventory {
         Some(inventory) => inventory.machines.iter().map(|it| it.name.clone()).collect(),

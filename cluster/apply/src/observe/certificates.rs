@@ -41,7 +41,7 @@ impl Valid {
         self.of(identity).iter().any(|it| serials.contains(&hex::encode(&it.certificate.serial)))
     }
 
-    /// Release 0.2.0 gave the backup service all rights of an operator.
+    /// A stored certificate of the backup service may have all rights of an operator.
     fn allows_too_much(&self, identity: &Identity) -> bool {
         scope_of(identity) == Scope::Backup
             && self.of(identity).iter().any(|it| it.certificate.scope == Scope::Unrestricted)

@@ -107,7 +107,7 @@ fn newer_state(
         return Some(format!("{}/{MARK}", site.config_dir));
     }
 
-    // Revocations also reach machines without a new mark: from release 0.2.0, or by hand.
+    // Revocations also reach machines by hand, without a new mark.
     let theirs =
         report.file(CA).filter(|it| first_certificate(it) == first_certificate(&reference.ca))?;
     let own = revoked_serials(&reference.ca);

@@ -17,6 +17,7 @@ use futures_util::future::join_all;
 use rowlock_cluster_admin::certs::ca_cert;
 use rowlock_cluster_admin::diagnosis::facts::quoted;
 use rowlock_cluster_admin::diagnosis::target::TAKE_OVER_MARK;
+use rowlock_cluster_admin::upgrade::minimum;
 use rowlock_cluster_base::error::causes;
 use rowlock_cluster_init::{History, Site, pending_restore, read_succession};
 use rowlock_registry::{Kind, Record, Stored};
@@ -59,6 +60,7 @@ pub(crate) async fn plan(workspace: &mut Workspace) -> anyhow::Result<Plan> {
     intentions::drop_obsolete(workspace);
     Box::pin(protect_signing_keys(workspace)).await?;
     Box::pin(look_for_successor(workspace)).await?;
+    Box::pin(look_for_unfinished_raise(workspace)).await;
 
     Ok(plan::plan(&workspace.facts)?)
 }
@@ -156,6 +158,19 @@ async fn look_for_successor(workspace: &mut Workspace) -> anyhow::Result<()> {
 
     workspace.facts.succession = Some(read.map_err(|error| causes(&error)));
     Ok(())
+}
+
+/// A run that was interrupted after the last shard has left versions that look complete.
+async fn look_for_unfinished_raise(workspace: &mut Workspace) {
+    let facts = &workspace.facts;
+    let first_shard = facts.cluster.as_ref().and_then(|it| it.shards.first());
+    let can_answer = first_shard.is_some_and(|it| it.leader.is_some());
+
+    // A raise of this run either finishes the copy or ends the run, so one "no" holds for good.
+    if can_answer && facts.are_desk_ends_due != Some(false) {
+        let endpoints = workspace.live_context().endpoints;
+        workspace.facts.are_desk_ends_due = minimum::are_desk_ends_due(&endpoints).await;
+    }
 }
 
 /// A machine's other key is no mistake if the cluster signs with a key that the folder lacks.

@@ -1,12 +1,13 @@
-//! Refuses a folder, a host or a package with which nothing may be done.
+//! Refuses a folder, a host or a package with which nothing may be done, and tells what a package means for the plan.
 
 use rowlock_cluster_init::Service;
+use rowlock_proto::version::ClusterVersion;
 
 use super::members::Members;
 use super::refusal::Refusal;
 use crate::cluster::NodeState;
 use crate::facts::{Facts, Found, Installation, Machine};
-use crate::package::Package;
+use crate::package::{Package, Release};
 
 pub(super) fn check_folder(facts: &Facts) -> Result<(), Refusal> {
     for (machine, found) in facts.machines.iter().filter_map(Machine::with_found) {
@@ -132,6 +133,36 @@ pub(super) fn check_keys(facts: &Facts) -> Result<(), Refusal> {
     }
 }
 
+/// Refuses programs from before the previous release. The handshake keeps their nodes apart from this release's, so the
+/// first restart would cost a replica, and the second the majority.
+pub(super) fn check_releases(facts: &Facts) -> Result<(), Refusal> {
+    let is_too_old = |release: &Release| *release < Release::PREVIOUS;
+    let package = facts.request.package.as_ref();
+    if let Some(package) = package.filter(|it| is_too_old(&it.release)) {
+        return Err(Refusal::OldPackage { version: package.version.clone() });
+    }
+
+    // A package may have been installed under a node that still runs.
+    for (id, node) in facts.cluster.iter().flat_map(|it| &it.nodes) {
+        if let Some(release) = node.release.filter(is_too_old) {
+            return Err(Refusal::OldPrograms { place: format!("node {id}"), release });
+        }
+    }
+
+    // Services that are stopped get the package before they start.
+    for (machine, found) in facts.installed().chain(facts.reached()) {
+        let is_running = found.units.values().any(|it| it.is_running);
+        let would_start = package.is_none() && !machine.has_left();
+        if let Some(release) = found.release().filter(is_too_old)
+            && (is_running || would_start)
+        {
+            let place = format!("machine {}", machine.name);
+            return Err(Refusal::OldPrograms { place, release });
+        }
+    }
+    Ok(())
+}
+
 pub(super) fn check_programs(facts: &Facts) -> Result<(), Refusal> {
     let Some(package) = &facts.request.package else {
         return match facts.reached().find(|(_, found)| found.program.is_none()) {
@@ -163,7 +194,7 @@ fn misfit(package: &Package, found: &Found) -> Option<String> {
         (Some(own), _) if *own != package.architecture => {
             Some(format!("it is for {}, and the machine has {own}", package.architecture))
         }
-        (_, Some(path)) if path.starts_with("/usr/local/") => {
+        (_, Some(path)) if found.has_local_programs() => {
             Some(format!("{path} would hide its programs"))
         }
         (Some(_), Some(_) | None) => None,
@@ -175,4 +206,22 @@ pub(super) fn is_rollback(facts: &Facts) -> bool {
     let mut releases =
         facts.cluster.iter().flat_map(|it| it.nodes.values()).filter_map(|it| it.release);
     facts.request.package.as_ref().is_some_and(|package| releases.any(|it| it > package.release))
+}
+
+/// Returns true if the API servers will need a higher cluster version than the shards have.
+pub(super) fn needs_raise(facts: &Facts) -> bool {
+    let is_due = match &facts.cluster {
+        Some(cluster) => cluster.is_below_minimum || facts.are_desk_ends_due == Some(true),
+        None => facts.reached().any(|(_, found)| {
+            found.data.is_some() && found.data_version < ClusterVersion::MINIMUM.number()
+        }),
+    };
+
+    // The previous release sells without the raise, and its leaders refuse it while any node is down. So the raise must
+    // not stand in the way of a rollback, or of a repair on that release.
+    let gets_this_release = match &facts.request.package {
+        Some(package) => package.release.is_current(),
+        None => facts.reached().any(|(_, found)| found.release().is_none_or(Release::is_current)),
+    };
+    is_due && gets_this_release
 }

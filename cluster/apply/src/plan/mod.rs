@@ -75,6 +75,7 @@ fn proxy_question(facts: &Facts, steps: &[Step]) -> Option<Question> {
 pub fn find_members(facts: &Facts) -> Result<Members, Refusal> {
     guards::check_folder(facts)?;
     guards::check_hosts(facts)?;
+    guards::check_releases(facts)?;
     guards::check_fixed_settings(facts)?;
     guards::check_begun(facts)?;
     members::assign(facts)

@@ -3,6 +3,7 @@
 use rowlock_cluster_admin::diagnosis::facts::quoted;
 
 use crate::facts::{Failure, FixedSetting};
+use crate::package::Release;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
@@ -75,12 +76,24 @@ pub enum Refusal {
     #[error("the package does not fit machine {machine}: {why}")]
     WrongPackage { machine: String, why: String },
     #[error(
+        "the package {version} is too old for this rowctl, which installs release {} or later",
+        Release::PREVIOUS
+    )]
+    OldPackage { version: String },
+    #[error(
+        "{place} has release {release}, which can't run beside this one, so there is no rolling upgrade. Make a backup, \
+         and stop all of Rowlock's services on all machines with `systemctl stop`. Then run this command with \
+         `--package FILE.deb`, which installs the programs, starts the nodes, raises the cluster version, and starts \
+         the API servers"
+    )]
+    OldPrograms { place: String, release: Release },
+    #[error(
         "the package {version} can't open the data of cluster version {required}, which is finalised. The only way back \
          is a restore"
     )]
     Finalised { version: String, required: u32 },
     #[error(
-        "the store of node {node} is in doubt, and an earlier release would let it vote. Follow `rowctl doctor` before \
+        "the store of node {node} is in doubt, and the previous release may let it vote. Follow `rowctl doctor` before \
          you go back"
     )]
     StoreInDoubt { node: u64 },

@@ -1,11 +1,12 @@
 //! Plans the installations, starts and restarts, and keeps track of what they will have brought about.
 
 use std::collections::BTreeSet;
+use std::mem;
 
 use rowlock_cluster_init::Service;
 
 use super::Plan;
-use super::guards::is_rollback;
+use super::guards::{is_rollback, needs_raise};
 use super::members::Members;
 use super::refusal::Refusal;
 use super::step::{Guard, Question, Step};
@@ -47,6 +48,8 @@ pub(super) struct Planner<'a> {
     pub(super) are_nodes_removed: bool,
     /// True while a backup service that has failed to start must wait for all other work.
     pub(super) postpones_backups: bool,
+    /// True until the cluster version is raised. An API server that starts before that does not become ready.
+    awaits_raise: bool,
     hosts_with_package: BTreeSet<&'a str>,
     installed: BTreeSet<&'a str>,
     started: BTreeSet<(&'a str, Service)>,
@@ -78,6 +81,7 @@ impl<'a> Planner<'a> {
             ready_servers: ready.map(|(it, _)| it.name.as_str()).collect(),
             are_nodes_removed: false,
             postpones_backups: !has_backups && !facts.pending.failed_backups.is_empty(),
+            awaits_raise: needs_raise(facts),
             hosts_with_package: BTreeSet::new(),
             installed: BTreeSet::new(),
             started: BTreeSet::new(),
@@ -202,7 +206,11 @@ impl<'a> Planner<'a> {
         let has_data = target.found.data.is_some() && target.found.data == self.node_of(target);
         let may_start = has_begun || has_data || !target.machine.runs_node();
 
-        let is_postponed = service == Service::Backup && self.postpones_backups;
+        let is_postponed = match service {
+            Service::Node => false,
+            Service::Api => self.awaits_raise,
+            Service::Backup => self.postpones_backups,
+        };
 
         if may_start && !is_postponed && !self.is_running(target, service) {
             self.prepare(target)?;
@@ -319,6 +327,10 @@ impl<'a> Planner<'a> {
         }
 
         for service in services {
+            if service == Service::Api {
+                self.raise_version()?;
+            }
+
             // Failing services come first, since the others may need them.
             let mut targets = self.free_targets();
             targets.sort_by_key(|it| (self.works(*it, service), !self.is_requested(*it, service)));
@@ -336,6 +348,21 @@ impl<'a> Planner<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Raises the cluster version if that is due, and goes on with the API servers that have waited for it.
+    fn raise_version(&mut self) -> Result<(), Refusal> {
+        if !mem::take(&mut self.awaits_raise) {
+            return Ok(());
+        }
+        self.push(Step::RaiseVersion);
+
+        for target in self.targets() {
+            if self.is_current(target, Service::Api) && !self.works(target, Service::Api) {
+                self.unawaited.insert(target.key(Service::Api));
+            }
+        }
+        self.start_all()
     }
 
     fn works(&self, target: Target<'a>, service: Service) -> bool {
@@ -360,6 +387,9 @@ impl<'a> Planner<'a> {
         }
 
         for &service in services {
+            if service == Service::Api && self.awaits_raise {
+                continue;
+            }
             for target in self.targets() {
                 if self.is_current(target, service) && self.unawaited.remove(&target.key(service)) {
                     self.await_service(target, service);

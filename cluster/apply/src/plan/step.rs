@@ -4,6 +4,7 @@ use std::fmt;
 
 use rowlock_cluster_admin::majority::named;
 use rowlock_cluster_init::Service;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_tls::Identity;
 
 use crate::facts::Reason;
@@ -67,6 +68,8 @@ pub enum Step {
     UndoDrain {
         node: u64,
     },
+    /// Raises the shards to the minimum cluster version, which leaves the way back open.
+    RaiseVersion,
     AwaitReplicas {
         nodes: Vec<u64>,
     },
@@ -140,6 +143,7 @@ impl Step {
             Self::SetAddress { .. } => "set-address",
             Self::Await { .. } => "await",
             Self::UndoDrain { .. } => "undo-drain",
+            Self::RaiseVersion => "raise-version",
             Self::AwaitReplicas { .. } => "await-replicas",
             Self::RemoveNodes { .. } => "remove-nodes",
             Self::Uninstall { .. } => "uninstall",
@@ -168,6 +172,7 @@ impl Step {
             | Self::WriteFolder
             | Self::SetAddress { .. }
             | Self::UndoDrain { .. }
+            | Self::RaiseVersion
             | Self::AwaitReplicas { .. }
             | Self::RemoveNodes { .. }
             | Self::AwaitBackup
@@ -218,6 +223,9 @@ impl fmt::Display for Step {
             }
             Self::Await { service, .. } => write!(f, "wait until {} works", title(*service)),
             Self::UndoDrain { node } => write!(f, "let node {node} lead shards again"),
+            Self::RaiseVersion => {
+                write!(f, "raise the cluster version to {}", ClusterVersion::MINIMUM)
+            }
             Self::AwaitReplicas { nodes } => {
                 write!(f, "wait for the replicas of {}", named("node", nodes))
             }

@@ -226,7 +226,7 @@ do_disable() {
 }
 
 do_start() {
-    # The unit may be waiting for its next restart, or have reached the start limit of an earlier release.
+    # The unit may be waiting for its next restart, or have reached a start limit.
     systemctl stop "$1"
     systemctl reset-failed "$1" 2>/dev/null || true
     systemctl start "$1"

@@ -48,6 +48,7 @@ pub(crate) async fn take(workspace: &mut Workspace, step: &Step) -> anyhow::Resu
             Box::pin(services::await_start(workspace, machine, *service)).await
         }
         Step::UndoDrain { node } => Box::pin(nodes::undo_drain(workspace, *node)).await,
+        Step::RaiseVersion => Box::pin(nodes::raise_version(workspace)).await,
         Step::AwaitReplicas { nodes } => Box::pin(nodes::await_replicas(workspace, nodes)).await,
         Step::RemoveNodes { nodes } => Box::pin(nodes::remove(workspace, nodes)).await,
         Step::Uninstall { machine } => machines::uninstall(workspace, machine).await,

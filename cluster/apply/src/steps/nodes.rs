@@ -1,10 +1,11 @@
-//! The steps that change the cluster's members and leaders, and the waits for its replicas.
+//! The steps that change the cluster's members, leaders and version, and the waits for its replicas.
 
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use rowlock_cluster_admin as admin;
 use rowlock_cluster_admin::majority::named;
+use rowlock_cluster_admin::upgrade::minimum;
 use rowlock_proto::v1;
 use rowlock_proto::v1::change_request::Change;
 use tokio::time::{Instant, sleep, timeout};
@@ -53,6 +54,10 @@ pub(super) async fn set_address(
     endpoint: &str,
 ) -> anyhow::Result<()> {
     change(workspace, Change::SetAddress(v1::SetAddress { node, addr: endpoint.to_owned() })).await
+}
+
+pub(super) async fn raise_version(workspace: &Workspace) -> anyhow::Result<()> {
+    minimum::raise(&workspace.live_context().endpoints, workspace.reporter()).await.map(drop)
 }
 
 /// Drains all before it waits, so that no replica moves to a node that leaves too.
@@ -176,7 +181,7 @@ pub(super) async fn drain_leaders(workspace: &mut Workspace, id: u64) -> anyhow:
     if !node.has_drained_leaders {
         workspace.facts.pending.drained.insert(id);
         workspace.save_pending()?;
-        // Releases before 0.2.0 may lack the call.
+        // A node that can't be drained may need the restart most, and hands its shards over when it stops.
         if set_drain(&node.address, false).await.is_err() {
             return Ok(());
         }

@@ -41,7 +41,7 @@ pub(super) fn file(args: &Args, dir: &Path) -> anyhow::Result<PathBuf> {
         return Ok(file.clone());
     }
 
-    // A folder of release 0.2.0 does not know its file, which usually lies beside it.
+    // A stored folder may not know its file, which usually lies beside it.
     let beside = fs::canonicalize(dir)?.with_file_name(USUAL_FILE);
     let mut candidates = cluster_file_of(dir)?.into_iter().chain([beside, USUAL_FILE.into()]);
     match candidates.find(|it| it.is_file()) {

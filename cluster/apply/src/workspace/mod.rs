@@ -46,7 +46,7 @@ pub(crate) struct Workspace {
     pub(crate) file: PathBuf,
     pub(crate) setup: Setup,
     pub(crate) sites: Vec<Site>,
-    /// The inventory before this run. `None` in a folder of release 0.2.0.
+    /// The inventory before this run. `None` if the folder has none that can be read.
     pub(crate) old_inventory: Option<Inventory>,
     /// Contains the addresses of all nodes that the file, the folder or the operator's context names.
     pub(crate) context: Context,

@@ -104,3 +104,14 @@ fn of_two_leaders_in_one_term_the_higher_replica_leads() {
 
     assert_eq!(cluster(all).shards[0].leader, Some(1));
 }
+
+#[test]
+fn replica_that_lags_does_not_put_its_shard_below_the_minimum_version() {
+    for (versions, is_below) in [([3, 3, 3], true), ([4, 3, 1], false)] {
+        let mut all = answers();
+        for (answer, version) in all.iter_mut().zip(versions) {
+            answer.0.replicas[0].cluster_version = version;
+        }
+        assert_eq!(cluster(all).is_below_minimum, is_below, "{versions:?}");
+    }
+}

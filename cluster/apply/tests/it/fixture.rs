@@ -38,7 +38,7 @@ impl Shop {
             let found = shop.found(name);
             (found.installation, found.has_newest_mark, found.needs_install) =
                 (Installation::Own, true, false);
-            (found.data, found.data_version) = (Some(id), 3);
+            (found.data, found.data_version) = (Some(id), 4);
             for &service in *runs {
                 let unit = Unit {
                     is_installed: true,
@@ -70,7 +70,7 @@ impl Shop {
         let found = Found {
             program: Some("/usr/bin/rowctl".to_owned()),
             architecture: Some("amd64".to_owned()),
-            package: Some("0.2.0".to_owned()),
+            package: Some("0.3.0".to_owned()),
             needs_install: true,
             ..Found::default()
         };

@@ -5,6 +5,7 @@ mod cluster;
 mod difference;
 mod fixture;
 mod members;
+mod minimum_version;
 mod package;
 mod refusals;
 mod restarts;

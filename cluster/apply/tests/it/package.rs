@@ -12,7 +12,7 @@ fn release_is_read_from_the_versions_of_packages() {
 }
 
 #[test]
-fn every_release_has_the_cluster_version_that_the_manual_gives_it() {
+fn every_supported_release_has_the_cluster_version_that_the_manual_gives_it() {
     let page = std::fs::read_to_string("../../docs/operate/upgrades.md").unwrap();
     let row = |line: &str| {
         let mut cells = line.strip_prefix('|')?.split('|').map(str::trim);
@@ -21,7 +21,7 @@ fn every_release_has_the_cluster_version_that_the_manual_gives_it() {
 
     let rows: Vec<_> = page.lines().filter_map(row).collect();
     assert!(rows.contains(&(Release::own(), ClusterVersion::NEWEST.number())), "{rows:?}");
-    for (release, version) in rows {
+    for (release, version) in rows.into_iter().filter(|(it, _)| *it >= Release::PREVIOUS) {
         assert_eq!(release.cluster_version_max(), version, "{release:?}");
     }
 }

@@ -98,7 +98,7 @@ fn machine_without_programs_needs_a_package_that_fits() {
     (shop.found("d").program, shop.found("d").package) = (None, None);
     assert_eq!(shop.refusal(), Refusal::NoPackage { machine: "d".to_owned() });
 
-    shop.request_package("0.2.0");
+    shop.request_package("0.3.0");
     shop.expect(
         "add-node d, write-folder, install-package d, start d node, await d node, await-replicas",
     );
@@ -110,11 +110,11 @@ fn machine_without_programs_needs_a_package_that_fits() {
 #[test]
 fn package_from_before_a_finalised_version_is_refused() {
     let mut shop = Shop::new();
-    shop.request_package("0.2.0");
+    shop.request_package("0.3.0");
     shop.expect("");
 
-    shop.found("b").data_version = 4;
-    assert_eq!(shop.refusal(), Refusal::Finalised { version: "0.2.0".to_owned(), required: 4 });
+    shop.found("b").data_version = 5;
+    assert_eq!(shop.refusal(), Refusal::Finalised { version: "0.3.0".to_owned(), required: 5 });
 }
 
 #[test]

@@ -266,7 +266,7 @@ fn only_api_server_is_restarted_with_a_warning() {
 #[test]
 fn upgrade_installs_each_package_before_its_settings_and_restarts_the_nodes_first() {
     let mut shop = Shop::new();
-    shop.request_package("0.3.0");
+    shop.request_package("0.4.0");
     shop.expect(
         "install-package a, restart a node, await a node, install-package b, restart b node, await b node,
          install-package c, restart c node, await c node,
@@ -281,8 +281,8 @@ fn upgrade_installs_each_package_before_its_settings_and_restarts_the_nodes_firs
 #[test]
 fn rollback_restarts_the_nodes_last() {
     let mut shop = Shop::new();
-    shop.cluster().nodes.get_mut(&1).unwrap().release = Some(Release(0, 3, 0));
-    shop.request_package("0.2.1");
+    shop.cluster().nodes.get_mut(&1).unwrap().release = Some(Release(0, 4, 0));
+    shop.request_package("0.3.1");
 
     let steps = shop.plan().steps;
     let restarted: Vec<_> =

@@ -69,7 +69,7 @@ impl Source {
         found.write(backup.folder(FOLDER)?, recipients, &progress).await.map(Some)
     }
 
-    /// Fills an empty record from the playground's directory, as for survivors and under cluster version 1.
+    /// Fills an empty record from the playground's directory, as for survivors, and before an API server has registered.
     pub(super) fn or_playground(&self, mut record: Record, cluster: &str) -> Record {
         let directory = self.context.directory();
         let is_playground =

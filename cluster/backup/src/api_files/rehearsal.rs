@@ -87,7 +87,7 @@ pub async fn write_needed(
 ) -> anyhow::Result<bool> {
     let Some(secrets) = saved.keys().await? else { return Ok(false) };
 
-    // Cluster version 1 has no record with the public half of the ticket key.
+    // A stored backup of cluster version 1 has no record with the public half of the ticket key.
     let is_needed = |kind: &Kind| match kind {
         Kind::Token => true,
         Kind::Ticket => chosen.cluster_version() < ClusterVersion::V2,

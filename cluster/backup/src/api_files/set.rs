@@ -94,7 +94,7 @@ impl Index {
         self.secrets.as_ref().and(self.public_keys())
     }
 
-    /// Releases before 0.3.0 name only the recipients of the whole set.
+    /// A stored set may name only the recipients of the whole set.
     pub(super) fn secret_recipients(&self) -> &[String] {
         self.secret_recipients.as_deref().unwrap_or(&self.recipients)
     }

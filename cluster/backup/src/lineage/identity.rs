@@ -25,7 +25,7 @@ pub struct Identity {
     /// True if the cluster was never seen with an event or a venue.
     pub is_empty: bool,
     pub is_sealed: bool,
-    /// The most events that it was seen with, by which operators tell histories apart. Releases before 0.3.0 count none.
+    /// The most events that it was seen with, by which operators tell histories apart. A stored record may lack the count.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub events: Option<u64>,
     /// The last `rowctl node accept-loss` before the history began.

@@ -419,7 +419,7 @@ impl Member {
 /// until an archiver accepts the cluster.
 async fn report_lost_writes(map: &v1::ClusterMap, location: &Location, archive: &Archive) {
     let covered_unix_ms = archive.covered.iter().map(|end| end.until_ms).min().unwrap_or(0);
-    // A `doctor` of an earlier release knows only the failed start.
+    // The start fails as well, since no archiver accepts the cluster.
     let tasks = [task::CONTINUITY, task::START]
         .map(|name| v1::BackupTask { name: name.to_owned(), is_failing: true });
     let report = v1::ArchiveReport {

@@ -65,7 +65,7 @@ impl Catalog {
     }
 
     /// Returns true if `later` has been through restores that the location knows nothing of, and that can have begun
-    /// with `earlier`. Releases before 0.2.0 recorded no predecessor, and a history without records can be pruned.
+    /// with `earlier`. A stored history may lack its predecessor, and a history without records can be pruned.
     fn may_descend(&self, later: &History, earlier: &History) -> bool {
         let ancestry: Vec<_> = self.lineage.ancestry(later).collect();
         let known_restores = ancestry.iter().filter(|it| it.predecessor.is_some()).count() as u64;

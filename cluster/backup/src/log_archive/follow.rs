@@ -533,9 +533,6 @@ fn refused(status: Status) -> Ended {
             "{}: the location belongs to an earlier cluster with the same id. Use another location",
             status.message()
         )),
-        Code::Unimplemented => {
-            Ended::Failed(anyhow!("the node's version has no log archive; upgrade it"))
-        }
         _ => Ended::Failed(admin::status_error(status)),
     }
 }
@@ -554,12 +551,8 @@ pub async fn forget(endpoints: &[String], location: &str) -> anyhow::Result<Forg
     let map = admin::map(endpoints).await?;
     let asked = map.nodes.iter().map(|node| async move {
         let request = v1::ForgetArchiveRequest { location: location.to_owned() };
-        match admin::log_archive(&node.addr).await?.forget(request).await {
-            Err(status) if status.code() == Code::Unimplemented => {
-                Ok(v1::ForgetArchiveReply::default())
-            }
-            reply => anyhow::Ok(reply.map_err(admin::status_error)?.into_inner()),
-        }
+        let reply = admin::log_archive(&node.addr).await?.forget(request).await;
+        anyhow::Ok(reply.map_err(admin::status_error)?.into_inner())
     });
     let replies: anyhow::Result<Vec<_>> = join_all(asked).await.into_iter().collect();
     let replies =

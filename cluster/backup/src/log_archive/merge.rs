@@ -23,7 +23,6 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use indicatif::ProgressBar;
 use jiff::Timestamp;
 use rowlock_location::Location;
-use rowlock_proto::version::ClusterVersion;
 use serde::Serialize;
 
 use super::merged::{self, File};
@@ -74,12 +73,9 @@ pub async fn merge_past_hours(
     now_ms: u64,
 ) -> anyhow::Result<Merged> {
     let (catalog, mut merged) = (Catalog::of_backups(location).await?, Merged::default());
-    // Until then, the operator may go back to a release that can't read merged segments.
-    if catalog.bases(history).any(|it| it.manifest.cluster_version() >= ClusterVersion::V3) {
-        let archive = Archive::read(location, history).await?;
-        let before_ms = (now_ms - now_ms % HOUR_MS).saturating_sub(HOUR_MS);
-        merged.archive(&catalog, &archive, before_ms, &ProgressBar::hidden()).await;
-    }
+    let archive = Archive::read(location, history).await?;
+    let before_ms = (now_ms - now_ms % HOUR_MS).saturating_sub(HOUR_MS);
+    merged.archive(&catalog, &archive, before_ms, &ProgressBar::hidden()).await;
     Ok(merged)
 }
 

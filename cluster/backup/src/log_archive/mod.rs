@@ -124,7 +124,7 @@ fn end_of(first: u64, segments: &[Segment]) -> Option<u64> {
 pub struct Covered {
     pub index: u64,
     pub until_ms: u64,
-    /// Identifies the entry at `index`. Archivers before 0.3.0 record none.
+    /// Identifies the entry at `index`. A stored archive may lack it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checksum: Option<u32>,
 }

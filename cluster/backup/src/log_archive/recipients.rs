@@ -3,7 +3,7 @@
 //! After a change of keys, the newest backup needs the old secret key and the log needs the new one. The segments don't
 //! name their keys, so archivers record them here. Anybody can then see the mismatch without a secret key.
 //!
-//! Invariant: an archiver records its keys before it writes a segment. Releases before 0.3.0 record none.
+//! Invariant: an archiver records its keys before it writes a segment. A stored archive may lack the record.
 
 use std::collections::BTreeSet;
 

@@ -148,7 +148,7 @@ async fn check_log_key(
     let recipients = ArchiveRecipients::read(&archive.files).await?;
     let have_changed = recipients.have_changed_since(&backup.manifest);
 
-    // Without a recorded change, the last segment stands for all. It shows a change that an earlier release has made.
+    // Without a recorded change, the last segment stands for all. It shows a change that a stored archive has not recorded.
     let mut segments = Vec::new();
     for plan in choice.estimates() {
         let first = if have_changed { 0 } else { plan.segments.len().saturating_sub(1) };

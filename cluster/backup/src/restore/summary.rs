@@ -42,10 +42,6 @@ impl Restored {
     pub fn next_steps(&self, flags: &str) -> String {
         let command = |action: &str, words: &str| format!("{action}:\n     rowctl {words}{flags}");
         let mut steps = vec![command("Check the data", "verify")];
-        if self.reuses_numbers {
-            let action = "Before you sell, finalise, so that no lost order's number is used again";
-            steps.push(command(action, "upgrade finalize"));
-        }
         steps.push(command(
             "Once an API server runs, settle the charges that have no booking",
             "lost-sale list",

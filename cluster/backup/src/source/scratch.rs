@@ -5,7 +5,7 @@
 //! - A child outlives it, and still writes to the directory: the child has inherited the lock, so a later run deletes it.
 //! - It is killed before it marks the directory: that stays, but is empty.
 //! - It is killed while it deletes a directory: the mark goes last, so the next run finishes the work.
-//! - A sweep meets a directory that is not locked yet, or is of an earlier release, which takes no locks: only a
+//! - A sweep meets a directory that is not locked yet, or lies on a file system without locks: only a
 //!   marked directory is deleted. Others are named in a warning, unless they are empty.
 //! - Two processes want to delete a directory: the one with the lock does, and the other says nothing.
 //! - Other users share the place: only real directories of this user are deleted.
@@ -85,7 +85,7 @@ pub fn sweep_directory(path: &Path) -> Option<String> {
         let is_old = found.modified().ok()?.elapsed().ok()? > UNMARKED_AGE_MIN;
         let is_empty = fs::read_dir(path).ok()?.next().is_none();
         return (is_old && !is_empty).then(|| {
-            format!("warning: {shown} may hold decrypted data of an earlier release: delete it unless it is in use")
+            format!("warning: {shown} may hold decrypted data of an interrupted run: delete it unless it is in use")
         });
     }
     let lock = File::open(path).ok()?;

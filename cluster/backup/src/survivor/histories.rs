@@ -12,7 +12,7 @@
 //! | The leading node does not know the last leader under which a store in doubt has committed. | The operator chooses. |
 //! | Two sources have forked in any shard, or only one is marked as forked. | The operator chooses, unless one log is sure to continue the other. |
 //! | The chosen source lacks a shard, or others continue it in different ways. | The operator chooses a second one. |
-//! | A node of an earlier release does not say what is committed. | Raft's rule decides. |
+//! | A store does not say what is committed. | Raft's rule decides. |
 
 use std::collections::BTreeMap;
 

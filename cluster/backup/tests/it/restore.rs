@@ -19,10 +19,14 @@ fn left(replicas: [(u64, u64); 2], is_recorded: bool) -> anyhow::Result<Vec<u32>
 #[test]
 fn backup_of_a_later_cluster_version_is_refused_by_name() {
     let node = |cluster_version_max| v1::StatusReply { cluster_version_max, ..Default::default() };
-    let nodes = BTreeMap::from([(1, node(2)), (2, node(0))]);
+    let nodes = BTreeMap::from([(1, node(5)), (2, node(4))]);
     check_version(ClusterVersion::V1, &nodes).unwrap();
-    let refused = check_version(ClusterVersion::V2, &nodes).unwrap_err().to_string();
-    assert!(refused.contains("version 2, but node 2 supports only up to 1"), "{refused}");
+    let refused = check_version(ClusterVersion::V5, &nodes).unwrap_err().to_string();
+    assert!(refused.contains("version 5, but node 2 supports only up to 4"), "{refused}");
+
+    // The restore could not raise the backup on this node.
+    let refused = check_version(ClusterVersion::V1, &BTreeMap::from([(1, node(3))])).unwrap_err();
+    assert!(refused.to_string().contains("version 4, but node 1"), "{refused}");
 }
 
 #[test]

@@ -87,7 +87,7 @@ impl std::fmt::Debug for Backup {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Folder {
     pub dir: PathBuf,
-    /// `None` for a folder of release 0.2.0, until `init` or `apply` updates it.
+    /// `None` if the stored folder lacks it. `init` and `apply` write it again, since that needs the cluster file.
     pub inventory: Option<Inventory>,
 }
 

@@ -11,6 +11,7 @@ use rowlock_core::{Config, State};
 use rowlock_proto::ids::{BookingId, EventId, RequestKey, SeatMapHash, UserId, VenueId};
 use rowlock_proto::seat_map::{Category, Row, Seat, SeatMap, Section, Shape};
 use rowlock_proto::shard::mix64;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_types::terms::{Channel, Limits};
 use rowlock_types::waitlist::Wish;
 use rowlock_types::{
@@ -89,6 +90,8 @@ impl Core {
             requests: 0,
             events: 0,
         };
+        core.system(CommandKind::RaiseVersion { version: ClusterVersion::NEWEST.number() })?;
+
         let chunks: Vec<&[u8]> = bytes.chunks(1 << 20).collect();
         for (part, data) in (0..).zip(&chunks) {
             let (parts, data) = (u32::try_from(chunks.len())?, data.to_vec());

@@ -69,7 +69,7 @@ fn add_by_position(on_host: &mut [&mut Machine]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// This default yields to all other ports, because files of 0.2.0 were written without it.
+/// This default yields to all other ports, because a stored cluster file may use its number for another.
 fn add_api_metrics(on_host: &mut [&mut Machine]) -> anyhow::Result<()> {
     let mut taken: BTreeSet<u16> =
         on_host.iter().flat_map(|it| it.ports.values().copied()).collect();

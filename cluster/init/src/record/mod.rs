@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - It has no secret.
-//! - Release 0.2.0 can read it, and a field that this release lacked has a default (`older` fills those in).
+//! - A field that stored records may lack has a default. `older` fills those in when the folder is loaded.
 
 mod older;
 
@@ -60,7 +60,7 @@ pub(crate) struct Founder {
     pub(crate) data: String,
 }
 
-/// A machine as it was last written. A folder of 0.2.0 tells only its node and its data directory.
+/// A machine as it was last written. A record that `older` has completed tells only its node and its data directory.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct KnownMachine {
@@ -136,7 +136,7 @@ impl Record {
         serde_json::from_str(&text).with_context(failure)
     }
 
-    /// Reads the record, and takes the facts that 0.2.0 did not record from the machines' folders.
+    /// Reads the record, and takes the facts that it lacks from the machines' folders.
     pub(crate) fn read_complete(dir: &Path, file: &File) -> anyhow::Result<Self> {
         let mut record = Self::read(dir)?;
         if record.machines.is_empty() {
@@ -158,7 +158,7 @@ impl Record {
     }
 }
 
-/// Returns the cluster file that a folder was last written from. `None` if the file is gone, or 0.2.0 wrote the folder.
+/// Returns the cluster file that a folder was last written from. `None` if the file is gone, or the record names none.
 pub fn cluster_file_of(dir: &Path) -> anyhow::Result<Option<PathBuf>> {
     Ok(Record::read(dir)?.cluster_file(dir))
 }

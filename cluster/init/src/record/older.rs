@@ -1,4 +1,4 @@
-//! Completes a record of release 0.2.0 from the files that this release wrote for the machines.
+//! Completes a stored record of release 0.2.0 from the machines' files in its folder. The next write stores the result.
 
 use std::fs;
 use std::io::ErrorKind;

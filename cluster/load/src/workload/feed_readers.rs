@@ -128,7 +128,7 @@ fn raft_threads_used(nodes: &[NodeProcess]) -> anyhow::Result<Vec<Duration>> {
     nodes.iter().map(|node| raft_thread_used(node.pid)).collect()
 }
 
-/// Reads `/proc` instead of a metric, since earlier releases have none.
+/// Reads `/proc`, so that the previous release is measured in the same way.
 fn raft_thread_used(pid: u32) -> anyhow::Result<Duration> {
     let threads = fs::read_dir(format!("/proc/{pid}/task"))
         .with_context(|| format!("list the threads of process {pid}"))?;

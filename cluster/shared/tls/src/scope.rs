@@ -1,7 +1,6 @@
 //! The scope of a certificate: a restriction to a part of what its role allows.
 //!
-//! It is a second URI among the certificate's alternative names, such as `rowlock-scope:backup`. Nodes of release 0.2.0
-//! refuse an unknown role, but pass over other URIs. So they accept such a certificate, with all rights of its role.
+//! It is a second URI among the certificate's alternative names, such as `rowlock-scope:backup`.
 
 const SCHEME: &str = "rowlock-scope:";
 

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use rowlock_cluster_admin::diagnosis::api_servers::Probe;
 use rowlock_cluster_admin::diagnosis::facts::{Facts, Round, Silence};
 use rowlock_cluster_admin::diagnosis::findings::{StepKind, Summary};
 use rowlock_proto::v1;
@@ -45,11 +44,12 @@ fn shop(change: impl Fn(&mut Facts) + Copy) -> impl Fn(&mut Facts) + Copy {
     }
 }
 
-/// Makes the servers announce what 0.2.0 does, under these names.
-fn as_previous_release(facts: &mut Facts, names: &[&str]) {
+/// Makes servers announce themselves under these names, with no machine's name in their certificates.
+fn announce_by_address(facts: &mut Facts, names: &[&str]) {
     let server = |name: &&str| v1::ApiServer {
         name: (*name).to_owned(),
-        build: "0.2.0".to_owned(),
+        build: "9.0.0".to_owned(),
+        health: Some(v1::ApiServerHealth::default()),
         ..Default::default()
     };
     facts.api_servers = names.iter().map(server).collect();
@@ -210,42 +210,33 @@ fn wrong_key_is_cured_only_by_a_folder_that_has_the_right_one() {
 }
 
 #[test]
-fn servers_of_the_previous_release_are_recognised_by_address_or_counted() {
+fn servers_whose_certificates_name_no_machine_are_recognised_by_address() {
     let both = ["x/10.0.0.1:8080", "y/10.0.0.2:8080"];
-    check(shop(move |facts| as_previous_release(facts, &both)), &[], "running");
-    let first = shop(move |facts| as_previous_release(facts, &both[..1]));
+    check(shop(move |facts| announce_by_address(facts, &both)), &[], "running");
+    let first = shop(move |facts| announce_by_address(facts, &both[..1]));
     check(first, &["api-server-down"], "machine b is down");
 
     let by_host_name = shop(|facts| {
         machines(facts)[0].address = "web-1.example".to_owned();
-        as_previous_release(facts, &["WEB-1/0.0.0.0:8080"]);
+        announce_by_address(facts, &["WEB-1/0.0.0.0:8080"]);
     });
     check(by_host_name, &["api-server-down"], "machine b is down");
-
-    let nameless = ["x/0.0.0.0:8080", "y/0.0.0.0:8080"];
-    check(shop(move |facts| as_previous_release(facts, &nameless)), &[], "healthy");
-    let too_few = shop(move |facts| as_previous_release(facts, &nameless[..1]));
-    check(too_few, &["api-server-down"], "on one of machines a, b");
-    let one_answers = |facts: &mut Facts| {
-        too_few(facts);
-        facts.probes.insert("http://10.0.0.2:8080".to_owned(), Probe::Ready);
-    };
-    check(one_answers, &["api-server-down"], "machine a is down");
 }
 
 #[test]
-fn probe_adds_the_readiness_but_does_not_replace_an_announcement() {
-    let unready = shop(|facts| {
-        as_previous_release(facts, &["x/10.0.0.1:8080", "y/10.0.0.2:8080"]);
-        facts.probes.insert("http://10.0.0.2:8080".to_owned(), Probe::NotReady("why".into()));
-    });
-    check(unready, &["api-server-not-ready"], "machine b is not ready: why");
-
+fn answer_to_a_probe_does_not_replace_an_announcement() {
     let foreign = shop(|facts| {
         facts.api_servers.pop();
-        facts.probes.insert("http://10.0.0.2:8080".to_owned(), Probe::Ready);
+        facts.answering_urls.insert("http://10.0.0.2:8080".to_owned());
     });
     check(foreign, &["api-server-down"], "serves another cluster");
+
+    // A restart would not help a server that waits for the minimum version.
+    let waiting = |facts: &mut Facts| {
+        foreign(facts);
+        all(facts, |node| node.status.replicas[1].cluster_version = 3);
+    };
+    check(waiting, &["below-minimum-version"], "rowctl upgrade finalize --minimum --context shop");
 }
 
 #[test]
@@ -257,9 +248,9 @@ fn cluster_without_a_folder_misses_its_servers_only_if_it_has_recorded_some() {
     };
     check(gone, &["no-api-server"], "rowctl cluster forget-api-servers");
 
-    // Nodes of 0.2.0 lack the metric.
     let stopped = |facts: &mut Facts| {
-        as_previous_release(facts, &["web-1/127.0.0.1:8080"]);
+        metrics(facts, 2, "rowlock_api_servers_expected 1");
+        announce_by_address(facts, &["web-1/127.0.0.1:8080"]);
         facts.api_servers[0].stopped = true;
     };
     check(stopped, &["no-api-server"], "ssh -t web-1 'sudo systemctl reset-failed rowlock-api;");

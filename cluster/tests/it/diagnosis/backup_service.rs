@@ -21,14 +21,12 @@ fn expect(facts: &mut Facts, text: &str) {
     metrics(facts, 1, &format!("rowlock_last_backup_timestamp_seconds {NOW_S}\n{text}"));
 }
 
-fn report(location: &str, archive_age_s: u32, report_age_s: Option<u32>) -> String {
+fn report(location: &str, archive_age_s: u32, report_age_s: u32) -> String {
     let label = format!("{{location=\"{location}\"}}");
-    let age =
-        report_age_s.map(|age_s| format!("rowlock_log_archive_report_age_seconds{label} {age_s}"));
     let covered_s = NOW_S - archive_age_s;
     format!(
-        "rowlock_log_archive_covered_timestamp_seconds{label} {covered_s}\n{}",
-        age.unwrap_or_default()
+        "rowlock_log_archive_covered_timestamp_seconds{label} {covered_s}\n\
+         rowlock_log_archive_report_age_seconds{label} {report_age_s}"
     )
 }
 
@@ -42,15 +40,12 @@ fn severity(change: impl FnOnce(&mut Facts)) -> Option<Severity> {
 #[test]
 fn expected_service_that_does_not_report_is_a_fault() {
     for (text, expected) in [
-        (report(LOCATION, 2, Some(2)), None),
+        (report(LOCATION, 2, 2), None),
         // The store is slow, which other findings report.
-        (report(LOCATION, 600, Some(2)), None),
-        (report(LOCATION, 40, Some(40)), Some(Severity::Fault)),
-        (report("s3://backups/old", 2, Some(2)), Some(Severity::Fault)),
+        (report(LOCATION, 600, 2), None),
+        (report(LOCATION, 40, 40), Some(Severity::Fault)),
+        (report("s3://backups/old", 2, 2), Some(Severity::Fault)),
         (String::new(), Some(Severity::Fault)),
-        // Nodes of 0.2.0 do not know the age of a report.
-        (report(LOCATION, 40, None), None),
-        (report(LOCATION, 600, None), Some(Severity::Fault)),
     ] {
         assert_eq!(severity(|facts| expect(facts, &text)), expected, "{text}");
     }
@@ -80,7 +75,7 @@ fn second_archive_that_has_stopped_is_a_fault_unless_the_backups_have_moved_from
         let mut facts = healthy();
         let makes_backups =
             format!("rowlock_backup_task_failing{{location=\"{LOCATION}\",task=\"backup\"}} 0");
-        let lines = [report(LOCATION, 2, Some(2)), makes_backups, report(OTHER, 600, Some(600))];
+        let lines = [report(LOCATION, 2, 2), makes_backups, report(OTHER, 600, 600)];
         expect(&mut facts, &lines.join("\n"));
         let inventory = facts.target.inventory.as_mut().unwrap();
         inventory.backup_locations.extend(was_in_file.then(|| OTHER.to_owned()));
@@ -99,7 +94,7 @@ async fn verdict(last_backup_s: u32, first_report_s: u64) -> (bool, u64) {
     let began = Instant::now();
     let collect = async || {
         let has_reported = began.elapsed() >= Duration::from_secs(first_report_s);
-        let reported = if has_reported { report(LOCATION, 0, Some(0)) } else { String::new() };
+        let reported = if has_reported { report(LOCATION, 0, 0) } else { String::new() };
 
         let mut facts = healthy();
         expect(&mut facts, "");

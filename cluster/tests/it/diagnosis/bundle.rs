@@ -22,14 +22,15 @@ fn free_text_of_a_sick_cluster_stays_out() {
     };
     both(&mut facts, 1, |node| {
         node.status.replicas[0].fault = "group is halted at entry 7: zelda".to_owned();
+        node.status.replicas[0].halted_index = Some(7);
         node.status.replicas[1].fault = "raft failed at zelda".to_owned();
         node.status.alarms =
             vec![v1::Alarm { kind: "new".into(), detail: "zelda".into(), shard: None }];
         node.metrics = Metrics::parse("rowlock_log_archive_broken{location=\"s3://zelda\"} 1");
     });
     let text = |facts: &Facts| {
-        let bundle = Bundle::of(facts, vec![(1, Err(Silence::Old))]).unwrap();
-        assert_eq!(bundle.missing, ["log and settings of node 1: its version lacks this call"]);
+        let bundle = Bundle::of(facts, vec![(1, Err(Silence::TimedOut))]).unwrap();
+        assert_eq!(bundle.missing, ["log and settings of node 1: no answer came in time"]);
         bundle.files.into_values().collect::<String>()
     };
     assert!(text(&facts).matches("zelda").count() > 5);

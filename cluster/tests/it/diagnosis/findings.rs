@@ -40,7 +40,7 @@ pub(crate) fn healthy() -> Facts {
         };
         let status = v1::StatusReply {
             node,
-            version: "0.1.0".to_owned(),
+            version: "0.4.0".to_owned(),
             cluster_version_max: ClusterVersion::NEWEST.number(),
             clock_checked: true,
             replicas: vec![replica(0), replica(1)],
@@ -98,7 +98,8 @@ fn wipe(replica: &mut v1::ReplicaStatus) {
 }
 
 fn refuse(facts: &mut Facts, by: u64, node: u64, reason: &str) {
-    let refused = v1::RefusedNode { node, reason: reason.to_owned(), wiped_node: None };
+    let wiped_node = reason.starts_with("node 3 came back without").then_some(3);
+    let refused = v1::RefusedNode { node, reason: reason.to_owned(), wiped_node };
     both(facts, by, |it| it.status.refused_nodes.push(refused.clone()));
 }
 
@@ -144,7 +145,7 @@ fn api_servers_are_listed_with_their_versions_silence_and_keys() {
         move |facts: &mut Facts| {
             let server = |name: &str| v1::ApiServer {
                 name: name.into(),
-                build: "0.2.0".into(),
+                build: "9.0.0".into(),
                 ..Default::default()
             };
             facts.api_servers = vec![server("a/10.0.0.8:8080"), server("b\u{1b}/10.0.0.9:8080")];
@@ -158,7 +159,7 @@ fn api_servers_are_listed_with_their_versions_silence_and_keys() {
         facts.api_servers.remove(0);
     };
     check(all_silent, &["api-server-silent"], "the shop is down");
-    check(second(|it| it.build = "0.3.0".into()), &["?mixed-api-versions"], "0.2.0 and 0.3.0");
+    check(second(|it| it.build = "9.0.1".into()), &["?mixed-api-versions"], "9.0.0 and 9.0.1");
     check(second(|it| it.restored_keys.push("ab".into())), &["?restored-ticket-keys"], "retire ab");
     let lacking = second(|it| {
         it.missing_keys.push(v1::ApiServerKey { kind: "ticket".into(), id: "ab".into() })
@@ -269,6 +270,7 @@ fn halt_of_a_majority_is_told_from_that_of_one_replica() {
     let halt = |node: &mut Reading| {
         let replica = &mut node.status.replicas[0];
         (replica.role, replica.fault) = ("halted".into(), "group is halted at entry 10: no".into());
+        replica.halted_index = Some(10);
     };
     check(|facts| all(facts, halt), &["shard-halted 1 2 3"], "rowctl log skip 0 10");
     check(|facts| both(facts, 3, halt), &["replica-halted 3"], "rowctl node repair 3");
@@ -489,15 +491,28 @@ fn certificate_is_advice_for_a_month_and_a_fault_for_three_days() {
 
 #[test]
 fn unfinished_upgrades_are_advice() {
-    let unfinalized = |node: &mut Reading| node.status.replicas[1].cluster_version = 1;
+    let unfinalized = |node: &mut Reading| node.status.replicas[1].cluster_version = 4;
     check(|facts| all(facts, unfinalized), &["?upgrade-not-finalized"], "rowctl upgrade finalize");
     let mixed = |facts: &mut Facts| {
         all(facts, unfinalized);
         both(facts, 3, |it| {
-            (it.status.version, it.status.cluster_version_max) = ("0.0.0".into(), 0)
+            (it.status.version, it.status.cluster_version_max) = ("0.3.0".into(), 4)
         });
     };
-    check(mixed, &["?mixed-versions"], "0.0.0 on node 3; 0.1.0 on nodes 1, 2");
+    check(mixed, &["?mixed-versions"], "0.3.0 on node 3; 0.4.0 on nodes 1, 2");
+}
+
+#[test]
+fn cluster_below_the_minimum_version_is_a_fault_until_its_raise_is_complete() {
+    const CURE: &str = "rowctl upgrade finalize --minimum";
+    let below = |node: &mut Reading| node.status.replicas[1].cluster_version = 3;
+    check(|facts| all(facts, below), &["below-minimum-version"], CURE);
+
+    let lag = |seconds: u32| {
+        format!("rowlock_consumer_lag_seconds{{consumer=\"upgrade.desk-ends\"}} {seconds}")
+    };
+    check(|facts| metrics(facts, 1, &lag(2)), &[], "healthy");
+    check(|facts| metrics(facts, 1, &lag(400)), &["desk-ends-not-copied"], CURE);
 }
 
 #[test]

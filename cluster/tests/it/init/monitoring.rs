@@ -11,7 +11,6 @@ use crate::support::{is_ready, scrape};
 fn check_default_port(host: &Host, machine: &str, address: &str) {
     let config = |name: &str| host.read(&format!("shop/machines/{machine}/config/{name}"));
     assert!(config("api.env").contains(&format!("ROWLOCK_EXTRA_METRICS_LISTEN=\"{address}\"\n")));
-    // Servers of 0.2.0 refuse unknown settings, and unknown variables with their own prefix.
     assert!(
         !config("api.toml").contains("metrics-listen")
             && !config("api.env").contains("ROWLOCK_API_")

@@ -67,7 +67,7 @@ async fn other_backup_is_refused_at_the_same_time_after_an_interruption_and_afte
     assert!(refusal(loser).contains("bound to another backup"));
     let cause = cluster.await_diagnosis(Some("restore-unfinished"));
     assert_eq!(cause["shards"], serde_json::json!([1]));
-    // An earlier rowctl names no backup, so the node itself must refuse.
+    // The node itself must refuse a caller that names no backup.
     let head = Some(v1::RestoreHead { shard: 1, ..v1::RestoreHead::default() });
     let parts = futures_util::stream::iter([v1::RestorePart { head, ..Default::default() }]);
     let mut second = admin::backup(&format!("127.0.0.1:{}", port + 1)).await.unwrap();
@@ -77,7 +77,7 @@ async fn other_backup_is_refused_at_the_same_time_after_an_interruption_and_afte
     restore(winner).finish().exits(0);
     cluster.run("verify").exits(0);
     let status = admin::status(&endpoint).await.unwrap();
-    assert_eq!(status.replicas[0].cluster_version, 1, "the backup's version stays");
+    assert_eq!(status.replicas[0].cluster_version, 4, "the restore raises it to the minimum");
 
     // The only replica of shard 1 is lost.
     cluster.run("backup create nightly").exits(0);

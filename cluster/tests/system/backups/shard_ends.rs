@@ -295,7 +295,7 @@ async fn references_to_a_shard_that_ends_earlier_are_repaired_or_reported() {
 
 #[test]
 fn shard_that_ends_before_an_upgrade_gets_the_version_of_the_others() {
-    let old = Playground::start("--nodes 1 --shards 2 --apis 0 --initial-cluster-version 2");
+    let old = Playground::start("--nodes 1 --shards 2 --apis 0 --initial-cluster-version 4");
     let created = old.json("backup create kept --add");
     old.json("upgrade finalize --yes");
     lose_the_log_of_shard_0(&old, &created);

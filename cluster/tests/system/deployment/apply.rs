@@ -151,6 +151,25 @@ impl Site {
     }
 }
 
+#[tokio::test]
+async fn cluster_below_the_minimum_version_is_raised_so_that_its_api_servers_sell() {
+    let site = Site::empty(ports::reserve(14));
+    site.edit("c", "initial-cluster-version = 3", "");
+    site.host.run("rowctl cluster init").exits(0);
+    site.host.run("for machine in a b c; do shop/machines/$machine/install; done").exits(0);
+    let status = || site.host.run("rowctl upgrade status --output json");
+    eventually(status, |it| it.is_success() && it.json()["cluster_version"] == 3);
+
+    site.host.run(&format!("{APPLY} --dry-run")).exits(0).says("raise the cluster version to 4");
+    assert_eq!(status().json()["cluster_version"], 3);
+
+    site.host.run(APPLY).exits(0);
+    assert_eq!(status().json()["can_go_back"], true);
+    site.await_health();
+    buy_two(&site.shop(), &site.token()).await;
+    site.host.run(APPLY).exits(0).says("nothing to do");
+}
+
 /// Replaces a lost machine and changes settings in one edit. Each run is killed one point later than the last.
 #[tokio::test]
 async fn killed_at_each_step_it_ends_correctly_when_repeated() {

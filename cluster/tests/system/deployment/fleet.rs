@@ -140,7 +140,7 @@ async fn check_servers_of_this_release() {
 
 async fn check_servers_of_two_releases() {
     let (current, previous) = (beside("rowlock-api"), previous_api_server());
-    let mut fleet = Fleet::new("--initial-cluster-version 3").await;
+    let mut fleet = Fleet::new("--initial-cluster-version 4").await;
     fleet.start(&current, 2).await;
     let first = fleet.until_holders("even shares", |holders| holders.are_shared_by(2)).await.all();
 

@@ -7,6 +7,7 @@ use rowlock_proto::v1;
 use rowlock_proto::v1::api_server_health::Readiness;
 use rowlock_registry::Kind;
 
+use super::upkeep::BELOW_MINIMUM;
 use super::{Checks, Finding, Severity, span};
 use crate::diagnosis::api_servers::{ApiServer, State, are_listed};
 use crate::diagnosis::commands::Service;
@@ -51,9 +52,13 @@ impl<'a> Checks<'a> {
 
     pub(super) fn api_servers(&mut self) {
         self.unreached_nodes();
+
+        let is_below_minimum = self.findings.iter().any(|it| it.kind == BELOW_MINIMUM);
         for server in self.servers {
             let finding = match server.state {
-                State::Ready | State::Running | State::CutOff | State::Unknown => None,
+                State::Ready | State::Running | State::CutOff => None,
+                // A server that waits for the minimum version answers probes, but does not announce itself.
+                State::Stopped | State::Missing if is_below_minimum && server.answers => None,
                 State::Stopped | State::Missing => Some(self.down(server)),
                 State::Silent => Some(self.silent(server)),
                 // A server waits for the shards, and is ready again once they are.
@@ -63,7 +68,6 @@ impl<'a> Checks<'a> {
             self.findings.extend(finding);
         }
 
-        self.too_few_api_servers();
         self.no_api_server();
         self.missing_keys();
         self.restored_keys();
@@ -72,15 +76,15 @@ impl<'a> Checks<'a> {
 
     fn down(&self, server: &ApiServer) -> Finding {
         let service = self.commands.api_server(server);
-        let (cause, cure) = match (server.state, &server.probe) {
+        let (cause, cure) = match (server.state, server.answers) {
             (State::Stopped, _) => {
                 ("It was stopped, or has ended after an error.", service.start())
             }
-            (_, Some(_)) => (
+            (_, true) => (
                 "It answers at its address, but no node has heard from it: it reaches none, or serves another cluster.",
                 service.restart(),
             ),
-            (_, None) => (
+            (_, false) => (
                 "No node has heard from it lately: it was never started, fails to start, hangs, or reaches no node.",
                 service.restart(),
             ),
@@ -214,18 +218,6 @@ impl<'a> Checks<'a> {
         })
     }
 
-    fn too_few_api_servers(&mut self) {
-        let unknown: Vec<_> = self.servers.iter().filter(|it| it.state == State::Unknown).collect();
-        let Some(first) = unknown.first() else { return };
-
-        let names = unknown.iter().map(|server| server.machine.as_ref().unwrap_or(&server.name));
-        let what = format!("an API server is down on one of {}", named("machine", names));
-        let why = "Fewer servers run than are expected. Those of earlier releases do not say which machine they are on.";
-        let finding = Finding::new("api-server-down", MANUAL, &what, why)
-            .cure("Start it", &self.commands.api_server(first).start());
-        self.findings.push(finding);
-    }
-
     /// Finds that the last server is gone, in a cluster whose servers nothing lists.
     fn no_api_server(&mut self) {
         let facts = self.facts;
@@ -233,10 +225,7 @@ impl<'a> Checks<'a> {
             return;
         }
 
-        // Nodes of 0.2.0 lack the metric, and know only the servers that have stopped in the last ten minutes.
-        let recorded = self.series("rowlock_api_servers_expected").map(|(_, it)| it.value);
-        let recorded = recorded.reduce(f64::max).map(|value| value > 0.0);
-        if !recorded.unwrap_or(!facts.api_servers.is_empty()) {
+        if !self.series("rowlock_api_servers_expected").any(|(_, it)| it.value > 0.0) {
             return;
         }
 

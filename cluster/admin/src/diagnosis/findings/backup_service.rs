@@ -8,8 +8,6 @@ use crate::majority::named;
 
 /// A running service reports every five seconds.
 const REPORT_AGE_S_MAX: f64 = 30.0;
-/// Nodes of 0.2.0 know only up to which time the log is archived, and a slow store delays that too.
-const ARCHIVE_AGE_S_MAX: f64 = 300.0;
 /// The service of a new cluster reports within this time from the start of the last node.
 const FIRST_REPORT_MS_MAX: u64 = 30_000;
 
@@ -35,30 +33,16 @@ impl Checks<'_> {
             return false;
         };
 
-        let values = |name: &'static str| -> Vec<f64> {
-            let all = self.series(name).map(|(_, series)| series);
-            let own = all.filter(|series| self.is_listed_location(series.label("location")));
-            own.map(|series| series.value).collect()
-        };
-        let report_age_s =
-            values("rowlock_log_archive_report_age_seconds").into_iter().reduce(f64::min);
-        let covered_s =
-            values("rowlock_log_archive_covered_timestamp_seconds").into_iter().reduce(f64::max);
-        let archive_age_s = covered_s.filter(|&time| time > 0.0).map(|time| self.since(time));
+        // A node that was down has an old report, so the newest counts.
+        let reports = self.series("rowlock_log_archive_report_age_seconds").map(|(_, it)| it);
+        let own = reports.filter(|series| self.is_listed_location(series.label("location")));
+        let report_age_s = own.map(|series| series.value).reduce(f64::min);
 
-        // A node that was down has an old report, and the others may be too old to know the age of theirs.
-        let is_archiving = archive_age_s.is_some_and(|age_s| age_s <= REPORT_AGE_S_MAX);
-        let silence = match (report_age_s, archive_age_s) {
-            _ if is_archiving => return false,
-            (Some(age_s), _) if age_s <= REPORT_AGE_S_MAX => return false,
-            (None, Some(age_s)) if age_s <= ARCHIVE_AGE_S_MAX => return false,
-            (Some(age_s), _) | (None, Some(age_s)) => {
-                format!("The nodes have not heard from it for {}", span(age_s))
-            }
-            (None, None) => {
-                "The nodes have never heard from it, which is normal only in its first seconds"
-                    .to_owned()
-            }
+        let silence = match report_age_s {
+            Some(age_s) if age_s <= REPORT_AGE_S_MAX => return false,
+            Some(age_s) => format!("The nodes have not heard from it for {}", span(age_s)),
+            None => "The nodes have never heard from it, which is normal only in its first seconds"
+                .to_owned(),
         };
 
         let why = format!(
@@ -75,7 +59,7 @@ impl Checks<'_> {
                 .look("If it stops again, its log says why", &service.log());
         }
 
-        finding.may_be_starting = last_backup_s <= 0.0 && report_age_s.or(archive_age_s).is_none();
+        finding.may_be_starting = last_backup_s <= 0.0 && report_age_s.is_none();
 
         let mut readings = self.facts.later.readings();
         let is_new = last_backup_s <= 0.0

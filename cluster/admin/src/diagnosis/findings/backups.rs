@@ -28,7 +28,7 @@ pub(super) struct Loss {
     /// `None` if nothing can be restored, or if a broken location was not inspected.
     restorable_until: Option<Timestamp>,
     loss_seconds: Option<u64>,
-    /// False if an earlier release reported the time, without looking at the location.
+    /// False if only the archive's end is known, and nothing has looked at the location.
     inspected: bool,
     /// True if the newest key does not restore that state by itself.
     needs_earlier_key: bool,

@@ -215,6 +215,7 @@ impl Report {
             checks.silent_replicas();
             checks.lagging_replicas();
             checks.overloaded_shards();
+            checks.minimum_version();
             checks.api_servers();
             checks.zone_majorities();
             checks.nodes_without_zone();

@@ -79,7 +79,7 @@ impl Checks<'_> {
             });
             let count =
                 |node| pairs.iter().filter(|(by, of, _)| [*by, *of].contains(&node)).count();
-            let wiped = pairs.iter().find_map(|it| Some((it.2.wiped()?, it.2)));
+            let wiped = pairs.iter().find_map(|it| Some((it.2.wiped_node?, it.2)));
             let sides = pairs.iter().flat_map(|&(by, of, it)| [(by, it), (of, it)]);
             let odd = sides.max_by_key(|(node, _)| count(*node));
             let Some((node, v1::RefusedNode { reason, .. })) = wiped.or(odd) else { return };
@@ -125,7 +125,7 @@ impl Checks<'_> {
                      packets"
                         .to_owned()
                 }
-                Silence::Old | Silence::Other(_) => format!("The call fails: {silence}"),
+                Silence::Other(_) => format!("The call fails: {silence}"),
             };
             let effect = match shards.is_empty() {
                 true => "It has no replicas".to_owned(),
@@ -166,7 +166,7 @@ impl Checks<'_> {
                 "Restart it with the settings and certificates of the cluster's folder",
                 &service.restart(),
             ),
-            Silence::Refused | Silence::Old | Silence::Other(_) => finding,
+            Silence::Refused | Silence::Other(_) => finding,
         };
 
         finding = finding.look("Its log says why it failed", &service.log());
@@ -329,7 +329,6 @@ impl Checks<'_> {
     }
 
     pub(super) fn superseded(&self, node: u64, details: &str) -> Finding {
-        // Nodes of 0.2.0 name the successor only in the alarm's text.
         let status = self.facts.later.get(node).map(|reading| &reading.status);
         let recorded = self.facts.succession.successor.as_deref();
         let (location, successor) =

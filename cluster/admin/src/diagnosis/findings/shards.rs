@@ -263,7 +263,7 @@ impl Checks<'_> {
             finding = finding.step(restore, &self.restore());
         }
 
-        // A folder of 0.2.0 has no inventory, and does not show whether its script has run.
+        // A folder without an inventory does not show whether its script has run.
         let has_folder = is_for_restore || self.commands.has_inventory();
         if has_folder {
             let action = "If this cluster has served before, only mount its disks, or else restore it into a new folder";

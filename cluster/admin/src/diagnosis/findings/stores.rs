@@ -202,7 +202,7 @@ impl Checks<'_> {
             obstacle => format!("It does not repair itself, because {obstacle}"),
         };
         let why = format!(
-            "On node {node}, {}. So it neither votes nor answers. {outlook}. Don't roll it back: an earlier release may let it vote.",
+            "On node {node}, {}. So it neither votes nor answers. {outlook}. Don't roll it back: the previous release may let it vote.",
             suspension.reason
         );
         let mut finding =

@@ -50,7 +50,7 @@ impl Checks<'_> {
         self.findings.iter().any(|it| it.kind == kind)
     }
 
-    /// Returns the successor in the nodes' alarm. The name is empty for nodes of 0.2.0.
+    /// Returns the successor in the nodes' alarm.
     fn reported_successor(&self) -> Option<String> {
         let finding = self.findings.iter().find(|it| it.kind == "superseded")?;
         let node = *finding.nodes.first()?;

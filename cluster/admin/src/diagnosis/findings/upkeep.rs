@@ -1,20 +1,19 @@
-//! Checks for problems that don't affect sales yet: versions, consumers and limits.
+//! Checks of versions, consumers and limits.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rowlock_proto::version::ClusterVersion;
-
 use super::{Checks, Finding, Severity};
-use crate::diagnosis::api_servers::unannounced;
 use crate::diagnosis::metrics::Series;
 use crate::majority::named;
-use crate::upgrade::{Stage, Survey, announced_without, earlier_api_servers};
+use crate::upgrade::{Stage, Survey, announced_without, desk_ends, earlier_api_servers};
 
 // These are the thresholds of the alerts on the same subjects.
 const CONSUMER_LAG_S_MAX: f64 = 300.0;
 const OPEN_FILES_SHARE_MAX: f64 = 0.8;
-/// These consumers wait on purpose.
-const PATIENT_CONSUMERS: [&str; 2] = ["webhook-retries", "user-lists.reading"];
+/// These consumers wait on purpose, or have a finding of their own.
+const PATIENT_CONSUMERS: [&str; 3] = ["webhook-retries", "user-lists.reading", desk_ends::DUE];
+
+pub(super) const BELOW_MINIMUM: &str = "below-minimum-version";
 
 impl<'a> Checks<'a> {
     /// Returns the series of a metric on all nodes.
@@ -63,6 +62,47 @@ impl<'a> Checks<'a> {
         }
     }
 
+    fn survey(&self) -> Survey {
+        Survey::of(&self.facts.map, &self.facts.later.known(), &self.facts.api_servers)
+    }
+
+    pub(super) fn minimum_version(&mut self) {
+        // A shard without a leader can't be raised, and its replicas may not have applied the last raise yet.
+        let survey = self.survey();
+        if !self.explained_shards.is_empty() || survey.is_sealed {
+            return;
+        }
+
+        // A copy that is under way has ended long before its consumer lags this far.
+        let is_copy_stalled = self
+            .series("rowlock_consumer_lag_seconds")
+            .any(|(_, it)| it.label("consumer") == desk_ends::DUE && it.value > CONSUMER_LAG_S_MAX);
+
+        let minimum = survey.minimum_version;
+        let (kind, what, why) = if survey.below_minimum {
+            (
+                BELOW_MINIMUM,
+                format!("the cluster is below version {minimum}"),
+                "API servers of this release wait for that version, and sell nothing until then.",
+            )
+        } else if is_copy_stalled {
+            (
+                "desk-ends-not-copied",
+                format!("the raise to cluster version {minimum} was interrupted"),
+                "Desks may sell after an event's end of sale.",
+            )
+        } else {
+            return;
+        };
+
+        let finding = Finding::new(kind, "operate/upgrades.md#the-minimum-version", &what, why)
+            .cure(
+                "Raise it. You can still go back to the previous release afterwards",
+                &self.rowctl("upgrade finalize --minimum"),
+            );
+        self.findings.push(finding);
+    }
+
     pub(super) fn versions(&mut self) {
         let facts = self.facts;
         let mut builds = BTreeMap::<String, Vec<u64>>::new();
@@ -70,12 +110,9 @@ impl<'a> Checks<'a> {
             let build = format!("{} {}", reading.status.version, reading.status.commit);
             builds.entry(build.trim().to_owned()).or_default().push(node);
         }
-        let survey = Survey::of(&facts.map, &facts.later.known(), &facts.api_servers);
+        let survey = self.survey();
         let mut outdated = if survey.stage == Stage::Finalized {
             earlier_api_servers(facts.later.readings().map(|(_, reading)| &reading.status))
-        } else if survey.cluster_version >= Some(ClusterVersion::V3.number()) {
-            // Every server that supports version 3 announces itself.
-            unannounced(facts)
         } else {
             BTreeSet::new()
         };
@@ -118,7 +155,8 @@ impl<'a> Checks<'a> {
                 &self.rowctl("upgrade status"),
             )
         } else if matches!(survey.stage, Stage::Ready | Stage::Finalizing)
-            // A shard that has not begun has no version yet, and one without a leader can't be raised.
+            && !survey.below_minimum
+            // A shard without a leader can't be raised.
             && self.explained_shards.is_empty()
         {
             let (what, why) = ("an upgrade is not finalised", survey.advice());

@@ -28,15 +28,6 @@ fn check_needs_accepted_loss(third: Replica, reason: &str) {
 }
 
 #[test]
-fn p3_skip_with_a_replica_of_an_earlier_release_needs_accepted_loss() {
-    for (role, votes) in [("halted", true), ("follower", true), ("learner", false)] {
-        let mut earlier = Replica { votes, ..replica(3, role, 8) };
-        earlier.status.unapplied_from = 0;
-        check_needs_accepted_loss(earlier, "earlier release");
-    }
-}
-
-#[test]
 fn p3_skip_with_a_crashed_or_empty_replica_needs_accepted_loss_even_if_it_has_no_vote() {
     for votes in [true, false] {
         let mut crashed = Replica { votes, ..replica(3, "halted", 8) };

@@ -152,8 +152,7 @@ async fn raise_versions(endpoints: &[String], reporter: Reporter) -> anyhow::Res
     let found: Vec<_> =
         behind.map(|it| Finding::repaired("version-behind", it.id, version)).collect();
     if !found.is_empty() {
-        upgrade::raise_all(endpoints, Survey { target_version: version, ..survey }, reporter)
-            .await?;
+        upgrade::raise_all(endpoints, survey, version, reporter).await?;
     }
     Ok(found)
 }

@@ -140,7 +140,7 @@ impl Reconciler<'_> {
         let mut found = Vec::new();
         for done in &order.ledger.moves {
             let plan = &done.plan;
-            // Attempt 0 completed a move of an earlier version, which the new order does not record.
+            // In stored data, attempt 0 may have completed a move, which the new order does not record.
             if done.state != MoveState::Done || plan.attempt == 0 {
                 continue;
             }

@@ -9,12 +9,12 @@ use rowlock_cluster_backup::catalog::Catalog;
 use rowlock_cluster_backup::keys::Identities;
 use rowlock_cluster_backup::log_archive::Archive;
 use rowlock_cluster_backup::log_archive::merge::{Merged, merge_past_hours};
+use rowlock_cluster_backup::source;
 use rowlock_cluster_backup::time::{At, from_ms};
-use rowlock_cluster_backup::{MANIFEST, SUMS, source};
 use rowlock_cluster_base::reporter::Reporter;
 use rowlock_proto::v1;
 
-use super::{DAY_MS, Place, manifest};
+use super::{DAY_MS, Place};
 
 /// Returns a location with a backup, and a file for each of the entries 1 to 5.
 async fn five_segments() -> (Place, Vec<PathBuf>) {
@@ -151,13 +151,11 @@ async fn merges_beside_one_another_or_a_prune_lose_nothing() {
 }
 
 #[tokio::test]
-async fn archiver_merges_only_past_hours_of_cluster_version_3() {
+async fn archiver_merges_only_past_hours() {
     let (place, _) = five_segments().await;
-    let (dir, location) = (place.backup("aa", 11, 5), place.location());
-    for (version, day, written) in [(2, 12, 0), (3, 11, 0), (3, 12, 1)] {
-        let (text, sums) = manifest("aa", from_ms(11 * DAY_MS), 5, version).texts().unwrap();
-        fs::write(dir.join(MANIFEST), text).unwrap();
-        fs::write(dir.join(SUMS), sums).unwrap();
+    place.backup("aa", 11, 5);
+    let location = place.location();
+    for (day, written) in [(11, 0), (12, 1)] {
         let merged = merge_past_hours(&location, "aa", day * DAY_MS + 1).await.unwrap();
         assert_eq!(merged.segments_written, written);
     }
