@@ -176,8 +176,7 @@ tests:
       - { series: 'rowlock_build_info{cluster="shop", instance="a", version="0.3.0", commit="c"}', values: "1x20" }
       - { series: 'rowlock_build_info{cluster="staging", instance="a", version="0.3.0", commit="c"}', values: "1x20" }
       - { series: 'rowlock_build_info{cluster="staging", version="0.3.0", commit="c", instance="b"}', values: "1x20" }
-      - { series: 'rowlock_clock_checked{cluster="shop", instance="b"}', values: "1x20" }
-      - { series: 'rowlock_clock_checked{cluster="staging", instance="b"}', values: "1x20" }
+      - { series: 'rowlock_build_info{cluster="shop", instance="b", version="0.4.0", commit="d"}', values: "1x20" }
       - { series: 'rowlock_cluster_version{cluster="shop", instance="a", shard="0"}', values: "4x20" }
       - { series: 'rowlock_cluster_version{cluster="staging", instance="a", shard="0"}', values: "3x20" }
       - { series: 'rowlock_cluster_version{cluster="shop", instance="a", shard="1"}', values: "3x20" }

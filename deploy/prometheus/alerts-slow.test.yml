@@ -8,11 +8,9 @@ tests:
   - name: an upgrade that leaves a node of an earlier release behind
     interval: 5m
     input_series:
-      - series: 'rowlock_clock_checked{instance="a"}'
+      - series: 'rowlock_build_info{instance="a", version="0.4.0", commit="c"}'
         values: "1x2100"
-      - series: 'rowlock_clock_checked{instance="b"}'
-        values: "1x2100"
-      - series: 'rowlock_build_info{instance="a", version="0.1.0", commit="c"}'
+      - series: 'rowlock_build_info{instance="b", version="0.3.0", commit="d"}'
         values: "1x2100"
       - series: 'rowlock_cluster_version{instance="a", shard="0"}'
         values: "1x2100"

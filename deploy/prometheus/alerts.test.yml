@@ -213,7 +213,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning }
             exp_annotations:
-              summary: "Only some shards have the new cluster version: run rowctl upgrade finalize again"
+              summary: "Only some shards have the new cluster version: see rowctl upgrade status"
               runbook: docs/operate/upgrades.md#finalising
 
   - name: disks that fill up or hang
@@ -495,8 +495,8 @@ tests:
         alertname: NoApiServerReady
         exp_alerts: *nobody_can_buy
 
-  # The server of `old` has release 0.2.0. The last two series are one target, which gets its label at minute 4.
-  - name: no API server is missed in a cluster that has none, that has an old one, or that gets its label
+  # The server of `old` has not reported its readiness. The last two series are one target, which gets its label at minute 4.
+  - name: no API server is missed in a cluster that has none, whose server answers, or that gets its label
     interval: 1m
     input_series:
       - series: 'up{cluster="engine", job="rowlock-node", instance="n"}'

@@ -324,12 +324,9 @@ groups:
           summary: "{{ with $labels.cluster }}{{ . }}: {{ end }}The backup service's task {{ $labels.task }} keeps failing in {{ $labels.location }}"
           runbook: docs/operate/backups.md#what-a-restore-would-lose
 
-      # Nodes of ea85dc10 have no rowlock_build_info.
       - alert: MixedVersions
         expr: |
           count by (cluster) (count by (cluster, version, commit) (rowlock_build_info)) > 1
-            or count by (cluster) (rowlock_clock_checked unless on (cluster, instance) rowlock_build_info)
-              and count by (cluster) (rowlock_build_info)
         for: 6h
         labels:
           severity: warning
@@ -354,7 +351,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ with $labels.cluster }}{{ . }}: {{ end }}Only some shards have the new cluster version: run rowctl upgrade finalize again"
+          summary: "{{ with $labels.cluster }}{{ . }}: {{ end }}Only some shards have the new cluster version: see rowctl upgrade status"
           runbook: docs/operate/upgrades.md#finalising
 
       # Nodes and API servers export this metric. A process can't connect once its certificate has expired.
@@ -610,7 +607,7 @@ groups:
           runbook: docs/operate/monitoring.md#sales-and-payments
 
       # The first line also counts targets that have vanished, as pods do. The second leaves out a cluster that is no longer
-      # scraped at all. A server of 0.2.0 has no rowlock_api_ready, and counts as ready while it answers.
+      # scraped at all. A server without rowlock_api_ready counts as ready while it answers.
       - alert: NoApiServerReady
         expr: |
           count by (cluster) (last_over_time(up{job=~"rowlock-.*api"}[6h]))

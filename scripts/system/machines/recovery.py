@@ -52,7 +52,6 @@ def resume(centre: DataCentre, is_upgrade_left: bool) -> Shop:
     if is_upgrade_left:
         return shop
     centre.install_everywhere()
-    shop.name_ssh_user()
     try:
         reinstall(shop)
     except Failure as failure:

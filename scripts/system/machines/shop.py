@@ -78,9 +78,7 @@ class Shop:
         shop = cls(centre, ClusterFile.from_example(example, centre.s3_variables))
 
         shop.file.settings["api"] |= API_SETTINGS
-        # The previous release lacks this setting.
-        if package == "current":
-            shop.name_ssh_user()
+        shop.file.settings.setdefault("install", {})["ssh-user"] = SSH_USER
         shop.save_file()
 
         for entry in shop.file.machines:
@@ -103,9 +101,6 @@ class Shop:
 
         self.wait_until_healthy()
         eventually(lambda: require(self.backups()["backups"], "the backup service has made no backup"))
-
-    def name_ssh_user(self) -> None:
-        self.file.settings.setdefault("install", {})["ssh-user"] = SSH_USER
 
     def save_file(self, name: str = "cluster.toml") -> None:
         self.administrator.run(f"cat >{name}", stdin=self.file.text())

@@ -127,8 +127,8 @@ resources:
 {{- end -}}
 
 {{/*
-The number of zones that the nodes require. Without a value, an upgrade keeps that of the running StatefulSet. The chart of
-0.1.0 required none, and asking for more zones than there are would leave a restarted pod pending.
+The number of zones that the nodes require. Without a value, an upgrade keeps that of the running StatefulSet, which
+may require none. Asking for more zones than there are would leave a restarted pod pending.
 */}}
 {{- define "rowlock.minZones" -}}
 {{- $zones := min 3 (int .Values.cluster.replicasPerShard) -}}

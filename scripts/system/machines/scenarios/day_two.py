@@ -30,10 +30,9 @@ def change(shop: Shop, *commands: str) -> None:
 
 
 def upgrade(shop: Shop) -> None:
-    # The previous rowctl has no `apply`.
+    # rowctl refuses a package that is newer than itself.
     install_package(shop.administrator.computer, "current")
 
-    shop.name_ssh_user()
     with shop.without_outage():
         change(shop, f"{APPLY} --package {package_file('current')}", "rowctl upgrade finalize --yes")
 
