@@ -116,11 +116,6 @@ impl Address {
         match (ask, end) {
             (_, End::Undecided | End::Unknown) => true,
             (Ask::Race(_), _) => *end == refused(ErrorCode::EmailTaken),
-            // Attributes need cluster version 2, and a late copy of a refused request may arrive under it. A node of an
-            // earlier release does not know the command.
-            (Ask::SetAttribute, _) => {
-                [ErrorCode::UpgradeNotFinalized, ErrorCode::Malformed].map(refused).contains(end)
-            }
             (Ask::ConfirmAttribute, _) => !self.has_attribute,
             _ => false,
         }

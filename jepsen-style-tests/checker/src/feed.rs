@@ -22,7 +22,7 @@ pub const CONFIRM_STEP: u128 = 8;
 pub const RELEASE_STEP: u128 = 1;
 /// For each request that has several commands under one key, their names. Any other key acts in one entry.
 const SHARED_KEYS: [&[&str]; 5] = [
-    // A move as before cluster version 3: the sale, and then the return or the sale's refund.
+    // A move without a recorded plan: the sale, and then the return or the sale's refund.
     &["confirm-direct", "move-out", "refund-booking"],
     // The rejection of an order in a review.
     &["refund-places", "judge-order"],

@@ -224,6 +224,7 @@ impl Bench {
             clocks: false,
             feed_changes: None,
             bootstrap: true,
+            initial_version: None,
             // Latencies are measured with the default limits.
             setup: Setup::default(),
         };

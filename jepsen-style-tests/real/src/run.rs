@@ -26,6 +26,7 @@ use rowlock_jepsen_workload::cart::{CallerProfile, Carts, Worker};
 use rowlock_jepsen_workload::driver::WorkloadEnv;
 use rowlock_jepsen_workload::stage::{Bounds, HOLDS_END, Stages};
 use rowlock_jepsen_workload::standalone::analyze;
+use rowlock_proto::version::ClusterVersion;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -109,6 +110,8 @@ pub struct Options {
     pub kinds: Vec<Kind>,
     /// Programs of the previous release. A run with [`Kind::RollingUpgrade`] must have no other fault of nodes.
     pub old_programs: Option<Programs>,
+    /// The cluster version at which a run with [`Kind::RollingUpgrade`] begins.
+    pub upgrade_from: ClusterVersion,
     /// Besides the carts.
     pub workloads: Vec<Workload>,
     pub tools: Tools,
@@ -271,7 +274,8 @@ async fn drive(
             let new =
                 Programs { node: options.binary.clone(), api: supervisor::sibling("rowlock-api")? };
             let (api_tier, client) = (side_workloads.api_tier.clone(), &clients[0]);
-            let upgrade = Upgrade { cluster, api_tier, client, old, new };
+            let upgrade =
+                Upgrade { cluster, api_tier, client, old, new, from: options.upgrade_from };
             Box::pin(upgrade.play(clock, options.length)).await
         }
     };
@@ -425,6 +429,7 @@ async fn start(options: &Options, kinds: &Kinds) -> Result<Cluster, Error> {
         clocks: needed(Tool::Clocks),
         feed_changes: options.feed_changes,
         bootstrap: true,
+        initial_version: kinds.upgrade.is_some().then_some(options.upgrade_from),
         setup: options.setup.clone(),
     };
     let mut cluster = Cluster::start(layout, options.seed).await?;

@@ -26,6 +26,7 @@ use rowlock_jepsen_base::history::setup::Setup;
 use rowlock_jepsen_base::sync::lock;
 use rowlock_jepsen_checker::deadline::CALL_TIMEOUT;
 use rowlock_jepsen_checker::setup;
+use rowlock_proto::version::ClusterVersion;
 
 use crate::admin::{self, Address};
 use crate::credentials::Credentials;
@@ -88,6 +89,8 @@ pub struct Layout {
     pub feed_changes: Option<u64>,
     /// False for an empty cluster that waits for a restore.
     pub bootstrap: bool,
+    /// The cluster version at which the shards begin, if not the newest that the program supports.
+    pub initial_version: Option<ClusterVersion>,
     pub setup: Setup,
 }
 
@@ -194,6 +197,8 @@ impl Cluster {
                 format!("--replicas={}", cluster.replicas()),
             ];
             flags.extend(cluster.layout.bootstrap.then(|| "--bootstrap".to_owned()));
+            let initial_version = cluster.layout.initial_version;
+            flags.extend(initial_version.map(|it| format!("--initial-cluster-version={it}")));
             cluster.add(node, listen, flags)?;
         }
         for node in cluster.ids() {
@@ -311,7 +316,6 @@ impl Cluster {
         let mut process = Process::new(&layout.data, format!("node-{node}"), &layout.binary, flags);
         // As in the systemd unit.
         process.env.push(("MALLOC_ARENA_MAX".to_owned(), "1".into()));
-        // As flags, they would keep the previous release from starting.
         for (name, value) in &setup.limits {
             process
                 .env

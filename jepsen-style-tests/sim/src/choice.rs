@@ -10,8 +10,11 @@ use rowlock_jepsen_workload::standalone;
 
 use super::injected::InjectedBug;
 use super::parts::Part;
-use super::plan::{Clocks, Kind, Plan, SHOPPERS};
+use super::plan::{Clocks, Kind, Plan, SHOPPERS, Versions};
 use super::variant::{HOUR, Variant};
+
+/// One seed in this many begins its upgrade at the first cluster version. These seeds have no scripts to lose.
+const FIRST_VERSION_EVERY: u64 = 21;
 
 /// A workload of a simulation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -127,6 +130,16 @@ impl Choice {
             plan.shape.tiny_user_cache = tiny.shape.tiny_user_cache;
             plan.parts.retain(|part| *part != Part::Accounts);
             plan.parts.push(Part::Accounts);
+        }
+
+        // The first version has only the carts, so it is left out if the choice or a variant needs other callers.
+        let needs_other_callers = tiny_user_cache
+            || !self.workloads.is_empty()
+            || !variants.is_empty()
+            || only.iter().any(|kind| kind.breaks_payments());
+        let is_upgraded = plan.versions != Versions::Newest;
+        if is_upgraded && seed.is_multiple_of(FIRST_VERSION_EVERY) && !needs_other_callers {
+            return plan.with_first_version();
         }
         plan
     }

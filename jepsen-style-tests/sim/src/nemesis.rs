@@ -17,6 +17,7 @@ use super::lost_writes;
 use super::money::Desk;
 use super::network::NetworkFaults;
 use super::plan::{Clocks, Kind, Plan, Step};
+use super::upgrade::PREVIOUS_PROGRAM;
 use super::variant::HOUR;
 use super::world::{SYNC_US_MAX, World};
 
@@ -331,10 +332,8 @@ impl Nemesis<'_> {
                 let machines = world.shape().nodes + 1;
                 let (id, is_rollback) =
                     (NodeId(1 + step.pick % machines), step.pick / machines == 1);
-                world.install(
-                    id,
-                    if is_rollback { world.first_program() } else { ClusterVersion::NEWEST },
-                );
+                let program = if is_rollback { PREVIOUS_PROGRAM } else { ClusterVersion::NEWEST };
+                world.install(id, program);
                 // A node that is down or lost starts with the program when its fault ends.
                 world.running(id).filter(|_| nodes.contains(&id))?;
                 world.cut_power(id);
@@ -491,7 +490,7 @@ impl Nemesis<'_> {
             NetworkFaults { delay_us_max: 1_000, ..NetworkFaults::default() };
         for id in self.world.nodes() {
             self.world.set_sync_us_max(id, SYNC_US_MAX);
-            // A plan that was shrunk may leave a node with the earlier program.
+            // A plan that was shrunk may leave a node with the previous program.
             if self.world.install(id, ClusterVersion::NEWEST) != ClusterVersion::NEWEST {
                 self.world.cut_power(id);
             }

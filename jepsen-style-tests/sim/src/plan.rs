@@ -17,6 +17,7 @@ use rowlock_raft_store::engine::memory::SilentFault;
 
 use super::network::NetworkFaults;
 use super::parts::Part;
+use super::upgrade::FIRST_VERSION;
 use super::variant::Variant;
 use super::world::Shape;
 
@@ -139,8 +140,8 @@ pub enum Clocks {
 pub enum Versions {
     /// All nodes run the newest program, and all shards begin at its cluster version.
     Newest,
-    /// All nodes begin with a program that supports at most version `from`. An operator tries to finalise from
-    /// `finalize_from` on.
+    /// All nodes begin with the previous release's program, and all shards at version `from`. From `finalize_from` on,
+    /// an operator raises the shards to the minimum, and then tries to finalise.
     Upgraded { from: ClusterVersion, finalize_from: Duration },
 }
 
@@ -374,13 +375,20 @@ impl Plan {
         }
         self.steps.sort_by_key(|step| step.at);
         let finalize_from = if random.random() { Duration::ZERO } else { at };
-        let from = match random.random() {
-            (true, true) => ClusterVersion::V1,
-            (true, false) => ClusterVersion::V2,
-            (false, true) => ClusterVersion::V3,
-            (false, false) => ClusterVersion::V4,
-        };
-        Self { versions: Versions::Upgraded { from, finalize_from }, ..self }
+        Self {
+            versions: Versions::Upgraded { from: ClusterVersion::MINIMUM, finalize_from },
+            ..self
+        }
+    }
+
+    /// Lets the shards of an upgrade begin at the first cluster version, and keep it for a third of the time. Only the
+    /// carts call, since the other workloads need the minimum version.
+    #[must_use]
+    pub fn with_first_version(mut self) -> Self {
+        self.replace_with_kills(Kind::breaks_payments);
+
+        let versions = Versions::Upgraded { from: FIRST_VERSION, finalize_from: self.length / 3 };
+        Self { versions, shoppers: 0, parts: Vec::new(), ..self }
     }
 
     /// Gives each shard's user cache room for a few rows at most, and lets users change their accounts. Most of these

@@ -1,12 +1,13 @@
 //! A rolling upgrade: the operator who finalises it, and callers who want its features too early.
 //!
-//! The plan's steps restart the nodes with other programs. A node with the earlier program halts at any command or
+//! The plan's steps restart the nodes with other programs. A node with the previous program halts at any command or
 //! record of the newest version, and the observer reports every halt.
 //!
 //! Invariants:
-//! - A shard takes no command of a later version before a node requires that version.
+//! - No command of a later version than the shard's enters its log.
 //! - Once a shard has taken such a command, it never answers `upgrade-not-finalized` again.
-//! - When the faults are over, every shard can be raised, unless a machine was lost.
+//! - When the faults are over, every shard can be raised: to the minimum if a machine was lost, or else to the newest
+//!   version.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,6 +21,11 @@ use tokio::time::Instant;
 
 use super::liveness::SETTLE_MAX;
 use super::world::World;
+
+/// The version of the oldest stored data. An upgrade from it crosses the rules of all versions.
+pub(super) const FIRST_VERSION: ClusterVersion = ClusterVersion::V1;
+/// The newest version that the previous release's program supports.
+pub(super) const PREVIOUS_PROGRAM: ClusterVersion = ClusterVersion::MINIMUM;
 
 const COMMAND_PAUSE: Duration = Duration::from_millis(150);
 const FINALIZE_PAUSE: Duration = Duration::from_millis(100);
@@ -48,33 +54,49 @@ impl Upgrade {
         let world = Arc::clone(world);
         tasks.spawn(async move {
             tokio::time::sleep_until(finalize_from).await;
-            while !finalize(&world).await {
-                tokio::time::sleep(FINALIZE_PAUSE).await;
+            for version in [ClusterVersion::MINIMUM, ClusterVersion::NEWEST] {
+                while !raise_all(&world, version).await {
+                    tokio::time::sleep(FINALIZE_PAUSE).await;
+                }
             }
         });
         Ok(Self(tasks))
     }
 
-    /// Waits until every shard is raised, and ends the tasks. Returns true if it was.
+    /// Waits until every shard is raised as far as it can be, and ends the tasks. Returns true if the upgrade is final.
     pub(super) async fn finish(mut self, world: &World, client: &Client) -> bool {
-        // A lost machine stays in the simulated map, and no version is raised while a node is down.
-        let is_possible = world.lost().is_none();
+        // A lost machine stays in the simulated map, and only the minimum is reached while a node is down.
+        let is_whole = world.lost().is_none();
+        let goal = if is_whole { ClusterVersion::NEWEST } else { ClusterVersion::MINIMUM };
         let deadline = Instant::now() + SETTLE_MAX + RAISE_WAIT_MAX;
-        let mut is_raised = true;
+
+        let mut is_finalized = true;
         for shard in shards(world) {
-            while client.cluster_version(shard).await != Ok(ClusterVersion::NEWEST) {
-                if !is_possible || Instant::now() >= deadline {
-                    is_raised = false;
-                    break;
-                }
-                tokio::time::sleep(FINALIZE_PAUSE).await;
+            let version = await_version(client, shard, goal, deadline).await;
+            if version.is_none() {
+                world.find(format!("shard {shard} is below version {goal} after the last fault"));
             }
+            is_finalized &= version == Some(ClusterVersion::NEWEST);
         }
-        if is_possible && !is_raised {
-            world.find("the upgrade can't be finalised after the last fault".to_owned());
-        }
+
         self.0.shutdown().await;
-        is_raised
+        is_finalized
+    }
+}
+
+/// Returns the shard's version once it is at least `goal`, or `None` at the deadline.
+async fn await_version(
+    client: &Client,
+    shard: ShardId,
+    goal: ClusterVersion,
+    deadline: Instant,
+) -> Option<ClusterVersion> {
+    loop {
+        let reached = client.cluster_version(shard).await.ok().filter(|&version| version >= goal);
+        if reached.is_some() || Instant::now() >= deadline {
+            return reached;
+        }
+        tokio::time::sleep(FINALIZE_PAUSE).await;
     }
 }
 
@@ -83,13 +105,13 @@ fn shards(world: &World) -> impl Iterator<Item = ShardId> + use<> {
 }
 
 /// Asks every node to raise every shard, without the checks of rowctl. Returns true if all shards are raised.
-async fn finalize(world: &World) -> bool {
+async fn raise_all(world: &World, version: ClusterVersion) -> bool {
     let mut all = true;
     for shard in shards(world) {
         let mut is_raised = false;
         for id in world.nodes() {
             let Some((machine, node)) = world.running(id) else { continue };
-            let raise = machine.run(node.raise_version(shard, ClusterVersion::NEWEST));
+            let raise = machine.run(node.raise_version(shard, version));
             is_raised |= matches!(tokio::time::timeout(RAISE_WAIT_MAX, raise).await, Ok(Ok(())));
         }
         all &= is_raised;
@@ -97,7 +119,7 @@ async fn finalize(world: &World) -> bool {
     all
 }
 
-/// Schedules and revokes the cancellation of `event`, which needs version 2, again and again.
+/// Schedules and revokes the cancellation of `event`, which the first version refuses, again and again.
 async fn use_new_commands(world: Arc<World>, client: Client, shard: ShardId, event: EventId) {
     let mut was_taken = false;
     for number in 0_u128.. {
@@ -109,12 +131,16 @@ async fn use_new_commands(world: Arc<World>, client: Client, shard: ShardId, eve
             client.revoke_cancellation(event, CLUSTER, key).await.map(drop)
         };
         match answer {
-            Ok(()) if !world.is_version_required(ClusterVersion::V2) => {
-                world.find(format!("shard {shard} accepted a command of a later cluster version"));
-            }
             Ok(()) => was_taken = true,
-            Err(Error::Refused(it)) if was_taken && it.code == ErrorCode::UpgradeNotFinalized => {
-                world.find(format!("shard {shard} went back to an earlier cluster version"));
+            Err(Error::Refused(it)) if it.code == ErrorCode::UpgradeNotFinalized => {
+                // Only a refusal that was decided in the log has a position.
+                if it.at.is_some() {
+                    world
+                        .find(format!("shard {shard} logged a command of a later cluster version"));
+                }
+                if was_taken {
+                    world.find(format!("shard {shard} went back to an earlier cluster version"));
+                }
             }
             Err(_) => {}
         }

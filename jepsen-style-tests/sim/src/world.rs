@@ -30,6 +30,7 @@ use super::lasting::Lasting;
 use super::network::{NetworkFaults, NodeNet};
 use super::plan::{Plan, Sabotage, Versions};
 use super::time::SkewedTime;
+use super::upgrade::PREVIOUS_PROGRAM;
 
 /// Longest time for a node to open.
 const OPEN_MAX: Duration = Duration::from_secs(20);
@@ -135,7 +136,8 @@ pub struct World {
     /// Only an ageing cluster has sessions to collect.
     runs_collectors: bool,
     lasting: Mutex<Lasting>,
-    first_program: ClusterVersion,
+    /// The cluster version at which the shards begin.
+    initial_version: ClusterVersion,
     sites: Mutex<BTreeMap<NodeId, Site>>,
     network_faults: Mutex<NetworkFaults>,
     /// Shards of which a replica moves to the spare machine, with the machine that it leaves.
@@ -159,9 +161,9 @@ impl World {
         let (shape, sabotage) = (plan.shape, plan.sabotage);
         let mut random = StdRng::seed_from_u64(seed ^ 0x776f_726c_6400);
         let start = Instant::now();
-        let program = match plan.versions {
-            Versions::Newest => ClusterVersion::NEWEST,
-            Versions::Upgraded { from, .. } => from,
+        let (program, initial_version) = match plan.versions {
+            Versions::Newest => (ClusterVersion::NEWEST, ClusterVersion::NEWEST),
+            Versions::Upgraded { from, .. } => (PREVIOUS_PROGRAM, from),
         };
         let mut site = || Site {
             time: Arc::new(SkewedTime::new(start, off_us(&mut random))),
@@ -185,7 +187,7 @@ impl World {
             has_distinct_visitors: plan.needs_distinct_visitors(),
             runs_collectors: plan.ages(),
             lasting: Mutex::default(),
-            first_program: program,
+            initial_version,
             sites: Mutex::new(sites),
             network_faults: Mutex::new(network_faults),
             moves: Mutex::default(),
@@ -371,16 +373,6 @@ impl World {
         self.site(id, |site| std::mem::replace(&mut site.program, program))
     }
 
-    /// Returns the newest cluster version that the nodes' first program supports.
-    pub fn first_program(&self) -> ClusterVersion {
-        self.first_program
-    }
-
-    /// Returns true if any node has recorded that it requires `version` or a later one.
-    pub fn is_version_required(&self, version: ClusterVersion) -> bool {
-        lock(&self.sites).values().any(|site| site.required.get() >= version)
-    }
-
     /// Returns the loads and evictions of all processes so far.
     pub fn user_cache(&self) -> user_cache::Counts {
         let mut sum = user_cache::Counts::default();
@@ -488,7 +480,7 @@ impl World {
             (site.engine.clone(), Arc::clone(&site.time), site.full)
         });
         let (version_max, required) = self.site(id, |site| {
-            // An earlier program refuses a directory that requires a later version. Its operator installs the later one.
+            // The previous program refuses a directory that requires a later version. Its operator installs the later one.
             site.program = site.program.max(site.required.get());
             (site.program, site.required.clone())
         });
@@ -581,7 +573,7 @@ impl World {
             shards: self.shape.shards,
             replicas: self.shape.replicas,
             bootstrap: true,
-            initial_version: ClusterVersion::NEWEST,
+            initial_version: self.initial_version,
             clock_bound: CLOCK_BOUND,
             disk: rowlock_node::config::DiskLimits::default(),
             event_cache_mib: 64,

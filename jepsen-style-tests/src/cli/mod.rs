@@ -23,13 +23,14 @@ use rowlock_jepsen_checker::Violation;
 use rowlock_jepsen_fuzz as fuzz;
 use rowlock_jepsen_model as model;
 use rowlock_jepsen_real::nemesis::schedule;
-use rowlock_jepsen_real::nemesis::upgrade::Programs;
+use rowlock_jepsen_real::nemesis::upgrade::{Programs, START_VERSIONS};
 use rowlock_jepsen_real::run::{self, Options};
 use rowlock_jepsen_real::tools::{Tool, Tools};
 use rowlock_jepsen_real::{availability, namespaces, power, supervisor};
 use rowlock_jepsen_report::{Outcome, Output, Source, Verdict, abridged, findings, folder};
 use rowlock_jepsen_workload::{http, standalone};
 use rowlock_proto::log;
+use rowlock_proto::version::ClusterVersion;
 use serde::Serialize;
 use tracing_subscriber::EnvFilter;
 
@@ -144,6 +145,9 @@ pub struct RunArgs {
     /// the one that scripts/build/previous-release builds.
     #[arg(long, value_name = "DIR", value_parser = programs)]
     old_programs: Option<Programs>,
+    /// Cluster version at which the fault rolling-upgrade begins. Default: 4 if the seed is even, or else 3.
+    #[arg(long, value_name = "VERSION", value_parser = start_version)]
+    upgrade_from: Option<ClusterVersion>,
     /// Lists the workloads and faults, marks faults that this machine can't inject, and exits.
     #[arg(long)]
     list: bool,
@@ -224,6 +228,16 @@ fn programs(dir: &str) -> Result<Programs, String> {
     found.ok_or_else(|| "the folder must contain rowlock-node and rowlock-api".to_owned())
 }
 
+fn start_version(text: &str) -> Result<ClusterVersion, String> {
+    let found = START_VERSIONS.into_iter().find(|version| version.to_string() == text);
+    found.ok_or_else(|| format!("must be {} or {}", START_VERSIONS[0], START_VERSIONS[1]))
+}
+
+/// Returns the cluster version at which the rolling upgrade of a seed begins.
+pub fn upgrade_from(args: &RunArgs, seed: u64) -> ClusterVersion {
+    args.upgrade_from.unwrap_or(START_VERSIONS[usize::from(!seed.is_multiple_of(2))])
+}
+
 fn old_programs(args: &RunArgs) -> Option<Programs> {
     args.old_programs.clone().or_else(|| {
         let target = std::env::current_exe().ok()?.parent()?.parent()?.to_owned();
@@ -248,7 +262,6 @@ pub fn runs(args: &RunArgs, total: Duration, can_upgrade: bool) -> Vec<(Duration
 pub fn main() -> ExitCode {
     let args = Args::parse();
     let wanted = log::filter(|name| std::env::var(name).ok());
-    let wanted = wanted.map(|filter| log::with_crates_as_modules(&filter, "rowlock_jepsen"));
     let filter = wanted.and_then(|wanted| EnvFilter::try_new(wanted).ok());
     let filter = filter.unwrap_or_else(|| {
         let quiet = matches!(args.command, Command::Sim(_) | Command::Soak(_));
@@ -363,7 +376,7 @@ fn setup(args: &RunArgs, seed: u64) -> Setup {
 fn workloads(args: &RunArgs, seed: u64) -> Vec<Workload> {
     let mut chosen =
         if args.workload.is_empty() { workloads::of(seed) } else { args.workload.clone() };
-    // Before cluster version 3, the API promises less about repeats than the model of the tickets demands.
+    // The models of these workloads demand the rules of this release's API server, and an upgrade has the previous one too.
     if args.workload.is_empty() && !args.only.contains(&Kind::RollingUpgrade) {
         chosen.push(Workload::Tickets);
         chosen.extend(http::workloads());
@@ -451,6 +464,7 @@ fn run_all(
             workloads: workloads(args, seed),
             kinds,
             old_programs: old_programs.clone(),
+            upgrade_from: upgrade_from(args, seed),
             tools: tools.clone(),
             replay: replay.clone(),
         };
@@ -627,6 +641,7 @@ fn replay(args: &RunArgs, seed: u64, length: Duration) -> String {
     if args.operations_per_fault != OPERATIONS_PER_FAULT_DEFAULT {
         line.push_str(&format!(" --operations-per-fault {}", args.operations_per_fault));
     }
+    line.extend(args.upgrade_from.map(|version| format!(" --upgrade-from {version}")));
     line.extend(args.zones.map(|zones| format!(" --zones {zones}")));
     line.extend(args.tiny_user_cache.then_some(" --tiny-user-cache"));
     line.extend(args.default_limits.then_some(" --default-limits"));

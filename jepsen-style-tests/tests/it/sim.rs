@@ -27,6 +27,15 @@ fn p10_upgrade_is_rolled_back_and_forward_and_finalised_while_leaders_change() {
 }
 
 #[test]
+fn p10_shards_of_the_first_version_sell_while_they_are_raised_and_rolled_back() {
+    let seed = 2;
+    let plan = Plan::about(seed, &[Fault::Kill, Fault::Snapshot]);
+    let outcome = simulate(seed, &plan.with_upgrade(seed).with_first_version());
+    assert_eq!(outcome.violations, []);
+    assert!(outcome.done > 0 && outcome.is_finalized);
+}
+
+#[test]
 fn every_answer_says_where_it_was_made() {
     let outcome = simulate(12, &Plan::of(12));
     assert_eq!(outcome.violations, []);

@@ -36,6 +36,7 @@ async fn round(kinds: &[Kind], bug: &str) -> Analysis {
         clocks: false,
         feed_changes: None,
         bootstrap: true,
+        initial_version: None,
         setup: Setup { client_threads: Some(2), ..Setup::default() },
     };
     let cluster = Cluster::start(layout, SEED).await.unwrap();

@@ -27,6 +27,7 @@ async fn start(dir: &Path, history: &Path, clock: Clock) -> (Cluster, Site) {
         clocks: false,
         feed_changes: None,
         bootstrap: true,
+        initial_version: None,
         setup: Setup { tls: true, client_threads: Some(2), ..Setup::default() },
     };
     let cluster = Cluster::start(layout, 1).await.unwrap();

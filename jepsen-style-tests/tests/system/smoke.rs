@@ -10,6 +10,7 @@ use rowlock_jepsen_checker::Violation;
 use rowlock_jepsen_real::run::{Options, run};
 use rowlock_jepsen_real::supervisor::sibling;
 use rowlock_jepsen_real::tools::Tools;
+use rowlock_proto::version::ClusterVersion;
 
 use crate::machine;
 
@@ -64,6 +65,7 @@ async fn break_and_judge() {
         },
         kinds: vec![Kind::KillLeader, Kind::IsolateLeader, Kind::KillApi, Kind::PauseApi],
         old_programs: None,
+        upgrade_from: ClusterVersion::MINIMUM,
         workloads: vec![
             Workload::Crowd,
             Workload::Watch,

@@ -22,7 +22,6 @@ use rowlock_jepsen_base::sync::lock;
 use rowlock_jepsen_checker::deadline::APPEAR_MAX;
 use rowlock_jepsen_checker::record::{Call, End};
 use rowlock_jepsen_checker::user_list::{Ask, Booking, Response, Row, differences};
-use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{BookingId, RequestKey, UserId};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -211,10 +210,9 @@ impl Caller {
 
     /// Transfers a ticket. Half of the time it comes back, and the first request is then repeated (P4).
     async fn transfer(&mut self, id: BookingId, user: UserId, other: UserId) -> Result<(), Error> {
-        let version = self.client.cluster_version(self.client.shard_of(id.slot())).await?;
         let (key, back) = (self.key(), self.key());
         self.shop.transfer((id, 0), other, user, key).await?;
-        if version < ClusterVersion::V3 || self.random.random_bool(0.5) {
+        if self.random.random_bool(0.5) {
             return Ok(());
         }
         self.shop.transfer((id, 1), user, other, back).await?;

@@ -187,7 +187,7 @@ pub struct FaultLog {
     pub until_ns: Option<u64>,
     /// Start and end of other disturbances, in the time of the history: the faults of a simulation.
     pub unrest: Vec<(u64, u64)>,
-    /// The kind of fault in each period of `unrest`. Histories of 0.2.0 and earlier lack it.
+    /// The kind of fault in each period of `unrest`. Stored histories may lack it.
     pub unrest_kinds: Vec<String>,
     /// The clocks of a majority of machines were wrong at some time, so nothing is promised about the end of holds.
     pub clocks_wrong: bool,

@@ -33,9 +33,8 @@ pub struct Setup {
     pub user_cache_mib: Option<u64>,
     /// Pause between integrity checks.
     pub check_interval_seconds: Option<u64>,
-    /// Programs of earlier releases ignore it.
     pub client_threads: Option<u16>,
-    /// Lowered internal limits. Programs of earlier releases ignore them.
+    /// Lowered internal limits.
     pub limits: BTreeMap<&'static str, u16>,
 }
 

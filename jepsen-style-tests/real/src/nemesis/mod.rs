@@ -11,7 +11,6 @@
 mod clocks;
 pub mod damage;
 pub(crate) mod disks;
-mod legacy;
 mod loss;
 mod members;
 mod paths;

@@ -1,5 +1,5 @@
-//! The fault `rolling-upgrade`: a cluster of the previous release is upgraded, rolled back, upgraded again and
-//! finalised, while the workloads run.
+//! The fault `rolling-upgrade`: a cluster of the previous release is upgraded, raised to the minimum cluster version,
+//! rolled back, upgraded again and finalised, while the workloads run.
 //!
 //! The cluster has to begin with the old programs, so this fault has a run of its own. One API server keeps the old
 //! program until just before the upgrade is finalised, beside one that changes.
@@ -9,14 +9,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use rowlock_client::{Client, key};
+use rowlock_client::Client;
 use rowlock_cluster_admin::integrity::{DAMAGED, DIFFER};
 use rowlock_jepsen_base::history::faults::{Fault, Kind};
 use rowlock_jepsen_base::history::recorder::Clock;
 use rowlock_jepsen_workload::retry::insist;
-use rowlock_jepsen_workload::stage;
 use rowlock_proto::version::ClusterVersion;
-use rowlock_proto::{ErrorCode, ShardId, UserId, v1};
+use rowlock_proto::{ShardId, v1};
 use tokio::process::Command;
 use tokio::time::Instant;
 
@@ -31,7 +30,8 @@ pub const LENGTH_MIN: Duration = Duration::from_secs(60);
 const SPREAD_PERCENT: u32 = 60;
 /// Longest time for a restarted node to catch up, and for the old program to refuse the data.
 const SETTLE_MAX: Duration = Duration::from_secs(60);
-const GRACE_MS: u64 = 3_600_000;
+/// The cluster versions at which an upgrade may begin: the minimum, and one that must be raised to it.
+pub const START_VERSIONS: [ClusterVersion; 2] = [ClusterVersion::MINIMUM, ClusterVersion::V3];
 
 /// The servers of one build.
 #[derive(Clone, Debug)]
@@ -60,25 +60,40 @@ pub enum Step {
     Api(usize, Build),
     /// `rowctl upgrade finalize` must refuse, since a node runs the old program.
     FinalizeTooEarly,
-    /// The cluster version of this build must be in force, with its features and no later ones.
-    VersionOf(Build),
+    /// This cluster version must be in force in every shard.
+    InForce(ClusterVersion),
+    RaiseToMinimum,
     Finalize,
     /// The old program must refuse this node's data.
     OldProgramRefuses(u64),
 }
 
-pub fn steps(nodes: &[u64]) -> Vec<Step> {
-    let roll = |build| nodes.iter().map(move |&node| Step::Node(node, build));
-    let mut steps: Vec<Step> = roll(Build::New).collect();
-    steps.insert(nodes.len() - 1, Step::FinalizeTooEarly);
-    // The manual changes API servers after the nodes. Once, a new one meets old nodes too.
-    steps.insert(1, Step::Api(0, Build::New));
-    // If a refused command had entered a log, the old programs would halt at it.
-    steps.extend([Step::VersionOf(Build::Old), Step::Api(0, Build::Old)]);
-    steps.extend(roll(Build::Old).chain(roll(Build::New)));
-    steps.extend([Step::Api(0, Build::New), Step::Api(1, Build::New), Step::Finalize]);
-    steps.extend([Step::VersionOf(Build::New), Step::OldProgramRefuses(nodes[0])]);
-    steps
+/// Returns the steps for a cluster whose shards began at version `from`.
+pub fn steps(nodes: &[u64], from: ClusterVersion) -> Vec<Step> {
+    let roll = |build, nodes: &[u64]| Vec::from_iter(nodes.iter().map(|&it| Step::Node(it, build)));
+    let (first, others) = nodes.split_at(1);
+    let (all_but_last, last) = nodes.split_at(nodes.len() - 1);
+
+    [
+        // The old program must start on a directory that the new one has opened, even before any raise.
+        roll(Build::New, first),
+        roll(Build::Old, first),
+        // The new API servers need the minimum version, so they come after the nodes and the raise.
+        roll(Build::New, all_but_last),
+        vec![Step::FinalizeTooEarly],
+        roll(Build::New, last),
+        vec![Step::InForce(from), Step::RaiseToMinimum, Step::InForce(ClusterVersion::MINIMUM)],
+        vec![Step::Api(0, Build::New)],
+        // The raise has left the way back open. For one step, a new API server meets an old node.
+        roll(Build::Old, first),
+        vec![Step::Api(0, Build::Old)],
+        roll(Build::Old, others),
+        // The second upgrade is final.
+        roll(Build::New, nodes),
+        vec![Step::Api(0, Build::New), Step::Api(1, Build::New), Step::Finalize],
+        vec![Step::InForce(ClusterVersion::NEWEST), Step::OldProgramRefuses(nodes[0])],
+    ]
+    .concat()
 }
 
 /// A cluster that runs the old programs, and everything that is needed to upgrade it.
@@ -90,6 +105,8 @@ pub struct Upgrade<'a> {
     pub client: &'a Client,
     pub old: &'a Programs,
     pub new: Programs,
+    /// The cluster version at which the shards began.
+    pub from: ClusterVersion,
 }
 
 fn found(error: impl std::fmt::Display) -> Error {
@@ -100,7 +117,7 @@ impl Upgrade<'_> {
     /// Carries out all steps, spread over a run of `length`. Ends at the first that fails.
     pub async fn play(mut self, clock: Clock, length: Duration) -> Played {
         let nodes = self.cluster.ids();
-        let steps = steps(&nodes);
+        let steps = steps(&nodes, self.from);
         let count = u32::try_from(steps.len()).unwrap_or(u32::MAX);
         let pause = length * SPREAD_PERCENT / 100 / count;
         let mut played = Played::default();
@@ -147,7 +164,7 @@ impl Upgrade<'_> {
                 api_tier.replace(number, &self.programs(build).api).await.map_err(found)?;
             }
             Step::FinalizeTooEarly => {
-                if self.finalize().await?.is_ok() {
+                if self.finalize("--yes").await?.is_ok() {
                     return Err(found("finalising succeeded although a node runs the old program"));
                 }
                 for shard in (0..self.cluster.shards()).map(ShardId) {
@@ -158,14 +175,15 @@ impl Upgrade<'_> {
                     }
                 }
             }
-            Step::VersionOf(build) => self.check_version(build).await?,
-            Step::Finalize => self.finalize().await?.map_err(found)?,
+            Step::InForce(version) => self.check_version(version).await?,
+            Step::RaiseToMinimum => self.finalize("--minimum").await?.map_err(found)?,
+            Step::Finalize => self.finalize("--yes").await?.map_err(found)?,
             Step::OldProgramRefuses(node) => {
                 self.restart(node, Build::Old).await?;
                 let ended = self.cluster.ends(node, SETTLE_MAX).await?;
                 let log = self.cluster.last_log_lines(node);
                 self.restart(node, Build::New).await?;
-                let gives_reason = super::legacy::refuses_newer_data(&log);
+                let gives_reason = log.contains("the data is of cluster version");
                 if ended.is_none_or(|status| status.success()) || !gives_reason {
                     return Err(found(format!(
                         "the old node did not refuse newer data: {ended:?}, {log}"
@@ -182,18 +200,14 @@ impl Upgrade<'_> {
         insist(deadline, || self.client.cluster_version(shard)).await.map_err(found)
     }
 
-    async fn check_version(&self, build: Build) -> Result<(), Error> {
-        let version = self.version(ShardId(0)).await?;
-        if (version == ClusterVersion::NEWEST) != (build == Build::New) {
-            return Err(found(format!("unexpected cluster version {version}")));
+    async fn check_version(&self, expected: ClusterVersion) -> Result<(), Error> {
+        for shard in (0..self.cluster.shards()).map(ShardId) {
+            let version = self.version(shard).await?;
+            if version != expected {
+                return Err(found(format!("shard {shard} has cluster version {version}")));
+            }
         }
-        match (version >= ClusterVersion::V2, self.use_feature().await) {
-            (true, Ok(true)) => Ok(()),
-            (false, Err(error)) if error.code() == Some(ErrorCode::UpgradeNotFinalized) => Ok(()),
-            (_, other) => Err(found(format!(
-                "wrong answer to a cancellation at version {version}: {other:?}"
-            ))),
-        }
+        Ok(())
     }
 
     async fn restart(&mut self, node: u64, build: Build) -> Result<(), Error> {
@@ -250,26 +264,12 @@ impl Upgrade<'_> {
         if wrong.is_empty() { Ok(()) } else { Err(found(wrong.join("; "))) }
     }
 
-    /// Runs `rowctl upgrade finalize`. The inner error is what it printed when it failed.
-    async fn finalize(&self) -> Result<Result<(), String>, Error> {
+    /// Runs `rowctl upgrade finalize` with a flag. The inner error is what it printed when it failed.
+    async fn finalize(&self, flag: &str) -> Result<Result<(), String>, Error> {
         let mut rowctl = Command::new(supervisor::sibling("rowctl")?);
-        rowctl.args(["upgrade", "finalize", "--yes"]).env_clear().envs(self.cluster.rowctl_env());
+        rowctl.args(["upgrade", "finalize", flag]).env_clear().envs(self.cluster.rowctl_env());
         let output = rowctl.kill_on_drop(true).output().await?;
         let said = String::from_utf8_lossy(&output.stderr).into_owned();
         Ok(if output.status.success() { Ok(()) } else { Err(said) })
-    }
-
-    /// Schedules the cancellation of a new event, which needs cluster version 2, and takes it back. Returns true if it
-    /// was pending in between.
-    async fn use_feature(&self) -> Result<bool, rowlock_client::Error> {
-        let client = self.client;
-        let event = stage::publish(client, &stage::plain_map(10), rand::random()).await?;
-        let owner = UserId(event.0 ^ 1);
-        let deadline = Instant::now() + SETTLE_MAX;
-        let (first, second) = (key::request_key(), key::request_key());
-        insist(deadline, || client.schedule_cancellation(event, GRACE_MS, owner, first)).await?;
-        let (_, pending) = insist(deadline, || client.event_with_cancellation(event)).await?.value;
-        insist(deadline, || client.revoke_cancellation(event, owner, second)).await?;
-        Ok(pending.is_some())
     }
 }

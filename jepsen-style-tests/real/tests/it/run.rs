@@ -11,6 +11,7 @@ use rowlock_jepsen_real::nemesis::upgrade::Programs;
 use rowlock_jepsen_real::run::{Ended, Kinds, NO_OLD_PROGRAMS, Options, conclude};
 use rowlock_jepsen_real::tools::Tools;
 use rowlock_jepsen_report::NotRun;
+use rowlock_proto::version::ClusterVersion;
 
 fn options(seconds: u64) -> Options {
     Options {
@@ -27,6 +28,7 @@ fn options(seconds: u64) -> Options {
         setup: Setup::default(),
         kinds: vec![Kind::KillApi, Kind::PauseApi],
         old_programs: None,
+        upgrade_from: ClusterVersion::MINIMUM,
         workloads: vec![Workload::Money],
         tools: Tools::none(),
         replay: String::new(),

@@ -6,7 +6,6 @@ use rowlock_client::transport::requests::Attempt;
 use rowlock_client::types::{BookingState, EventPatch, EventState, User};
 use rowlock_client::{Client, Error, key};
 use rowlock_jepsen_workload::stage;
-use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{BookingId, ErrorCode, EventId, RequestKey, ShardId, UserId};
 
 use super::check::Lifetime;
@@ -54,7 +53,7 @@ pub(super) struct Item {
     pub lifetime: Lifetime,
 }
 
-/// Makes one item of each kind that the shard's version has.
+/// Makes one item of each kind.
 pub(super) async fn make(
     world: &World,
     client: &Client,
@@ -84,19 +83,13 @@ pub(super) async fn make(
         (Subject::OrganiserKey(block), DAY_MS, 0),
         (Subject::Session(user), session_ms, 0),
     ];
-    let version = ask(|| client.cluster_version(shard)).await?;
-    if version >= ClusterVersion::V2 {
-        made.push((
-            Subject::IdleSession(idle, sign_in(client, idle, session_ms).await?),
-            session_ms,
-            0,
-        ));
-    }
-    if version >= ClusterVersion::V3 {
-        let attempt = ask(|| Attempt::begin(client, event.slot(), request)).await?;
-        ask(|| attempt.finish(client, vec![1])).await?;
-        made.push((Subject::Request(request), DAY_MS, 0));
-    }
+    let idle_session = sign_in(client, idle, session_ms).await?;
+    made.push((Subject::IdleSession(idle, idle_session), session_ms, 0));
+
+    let attempt = ask(|| Attempt::begin(client, event.slot(), request)).await?;
+    ask(|| attempt.finish(client, vec![1])).await?;
+    made.push((Subject::Request(request), DAY_MS, 0));
+
     let to_ms = world.true_ms();
     sell(client, past, 0).await?;
     let mut items = bring_forward(world, client, past, true).await?;

@@ -30,7 +30,7 @@ enum Callers {
     Drawn,
     Part(Part),
     Shoppers(u32),
-    /// An operator who upgrades, and callers of new commands.
+    /// An operator who upgrades from the first cluster version, and callers of commands that it lacks.
     Upgrade,
     /// Users whose rows are evicted all the time.
     TinyUserCache,
@@ -86,7 +86,7 @@ impl InjectedBug {
             Callers::Drawn => {}
             Callers::Part(part) => plan.parts = vec![part],
             Callers::Shoppers(count) => plan.shoppers = count,
-            Callers::Upgrade => plan = plan.with_upgrade(seed),
+            Callers::Upgrade => plan = plan.with_upgrade(seed).with_first_version(),
             Callers::TinyUserCache => plan = plan.with_tiny_user_cache(seed),
         }
 

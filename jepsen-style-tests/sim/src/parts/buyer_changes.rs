@@ -1,6 +1,6 @@
 //! A script in which one booking follows each kind of change of its buyer, while a fraud review bars its tickets.
 //!
-//! The review then rejects the order. Both halves need cluster version 4.
+//! The review then rejects the order.
 
 use rowlock_client::buyers::Order;
 use rowlock_client::moves::RefundKind;

@@ -16,7 +16,6 @@ use rowlock_jepsen_workload::crowd::hall;
 use rowlock_jepsen_workload::driver::RunningWorkload;
 use rowlock_jepsen_workload::retry::insist;
 use rowlock_jepsen_workload::stage;
-use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{EventId, UserId};
 
 use super::people::{People, PeopleExt as _, Visitor, VisitorExt as _};
@@ -90,10 +89,6 @@ async fn visit(visitor: &mut Visitor, dates: [EventId; DATES]) -> Result<(), Err
 
 async fn move_to(visitor: &mut Visitor, old: &Booking, date: EventId) -> Result<(), Error> {
     let (client, cart) = (visitor.client.clone(), stage::best(visitor.random.random_range(1..=3)));
-    // An upgrade is finalised shard by shard. The new date's shard refuses a move by itself.
-    if client.cluster_version(client.shard_of(old.id.slot())).await? < ClusterVersion::V3 {
-        return Ok(());
-    }
 
     let hold = client.hold_at_desk(date, cart, "", CLERK, visitor.key()).await?.value;
     let mut plan = MovePlan::new(old.id, hold.id, 1, CLERK);

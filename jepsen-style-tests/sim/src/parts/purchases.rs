@@ -139,7 +139,6 @@ impl<'a> Purchase<'a> {
         change
     }
 
-    /// It also ends the script unless all three shards have the version that changes need.
     async fn check_only_sellers_may_change(&self) -> Result<(), Stop> {
         let &Self { runner, client, root, part, moved, .. } = self;
         let change = self.new_change(1, ChangeAction::NewCodes);

@@ -39,7 +39,7 @@ const PAUSE_MS: std::ops::Range<u64> = 1_500..12_000;
 /// Why a script ended early.
 #[derive(Debug)]
 pub enum Stop {
-    /// The cluster's version lacks a command or a rule that the script needs.
+    /// The script needs a command of the newest cluster version, and the upgrade is not finalised.
     OldVersion,
     Unanswered,
     Wrong(Mismatch),

@@ -22,7 +22,6 @@ use rowlock_jepsen_workload::crowd::hall;
 use rowlock_jepsen_workload::driver::RunningWorkload;
 use rowlock_jepsen_workload::stage;
 use rowlock_proto::shard::hash64;
-use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{ErrorCode, EventId, OrganisationId, RequestKey, ShardId, UserId, VenueId};
 use rowlock_types::email_queue::slot_of;
 
@@ -70,8 +69,8 @@ async fn times(it: &Runner, client: &Client) -> Result<(), Stop> {
     let ends = [first - 2 * HOUR_MS, first - HOUR_MS];
     it.replace(ends, |ms, key| client.set_sale_end(event, ms, STAFF, key)).await?;
     it.replace([ends[1], first], |ms, key| client.set_desk_sale_end(event, ms, STAFF, key)).await?;
-    let found = ask(|| client.event_details(event)).await?.value;
-    let (spec, life) = (found.event.spec, found.event.life);
+    let found = ask(|| client.event(event)).await?.value;
+    let (spec, life) = (found.spec, found.life);
     let found = [spec.date_ms, life.lasts_ms, life.sale_ends_ms, found.desk_ends_ms];
     expect("P4: date, length and ends of sale", found, [first, HOUR_MS, ends[1], first])
 }
@@ -264,12 +263,9 @@ async fn emails(it: &Runner, client: &Client) -> Result<(), Stop> {
     Ok(())
 }
 
-/// A consumer's lease is taken and given back. Before version 3, a late copy can register it again.
+/// A consumer's lease is taken and given back.
 async fn consumer(it: &Runner, client: &Client) -> Result<(), Stop> {
     let (shard, name) = (ShardId(0), format!("c{:x}", it.id() >> 64));
-    if ask(|| client.cluster_version(shard)).await? < ClusterVersion::V3 {
-        return Err(Stop::OldVersion);
-    }
     it.send(|_| client.register_consumer(shard, &name, None)).await?;
     let lease = it
         .send(|_| client.lease_consumer(shard, &name, "one", Duration::from_secs(60)))
@@ -284,10 +280,6 @@ async fn consumer(it: &Runner, client: &Client) -> Result<(), Stop> {
 /// A slow server goes on with a request that another has finished, and whose change was replaced since.
 async fn request(it: &Runner, client: &Client) -> Result<(), Stop> {
     let (holder, request) = (Holder::Event(it.event(client).await?), RequestKey(it.id()));
-    let shard = client.shard_of(holder.slot());
-    if ask(|| client.cluster_version(shard)).await? < ClusterVersion::V3 {
-        return Err(Stop::OldVersion);
-    }
     let set = |value: u32, key| {
         client.set_attributes(holder, AttributePatch::default().set("logo", value), STAFF, key)
     };

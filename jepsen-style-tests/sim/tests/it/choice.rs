@@ -9,8 +9,11 @@ use rowlock_jepsen_sim::variant::Variant;
 
 #[test]
 fn empty_choice_keeps_every_plan_without_a_variant() {
-    for seed in 0..200 {
-        let is_kept = Choice::default().plan(seed, false) == Plan::of(seed);
+    for seed in 0..200_u64 {
+        // Every 21st seed begins at the first cluster version.
+        let plain = Plan::of(seed);
+        let plain = if seed.is_multiple_of(21) { plain.with_first_version() } else { plain };
+        let is_kept = Choice::default().plan(seed, false) == plain;
         assert_eq!(is_kept, Variant::of(seed).is_empty());
         assert_eq!(Choice::default().plan(seed, true), Plan::of(seed).with_tiny_user_cache(seed));
     }

@@ -21,15 +21,3 @@ fn follower_applies_an_entry_before_it_knows_the_voters_who_committed_it() {
 fn leader_that_is_cut_off_shares_its_term_with_its_successor() {
     assert_clean(927_012_140_725, &[0, 1, 2, 3, 5, 9]);
 }
-
-#[test]
-fn lost_disk_leaves_the_dates_of_a_move_at_different_cluster_versions() {
-    assert_clean(561_269_272_440, &[2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18]);
-}
-
-/// A script of the desk stops, because its order needs a later cluster version. A late copy of the request begins the order
-/// after finalising, and its hold outlasts the run.
-#[test]
-fn shops_recover_beside_an_open_order_of_another_workload() {
-    assert_clean(761_659_320_465, &[18, 19, 20]);
-}

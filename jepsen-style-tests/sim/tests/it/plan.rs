@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use rowlock_jepsen_sim::Kind;
+use rowlock_jepsen_sim::choice::Choice;
 use rowlock_jepsen_sim::plan::{Clocks, Plan, Versions};
 use rowlock_proto::version::ClusterVersion;
 
@@ -28,13 +29,25 @@ fn two_hundred_seeds_have_five_replicas_and_wrong_clocks_on_most_machines() {
 }
 
 #[test]
-fn thirty_seeds_upgrade_from_every_released_version() {
-    let from = |seed| match Plan::of(seed).versions {
+fn thirty_seeds_upgrade_from_the_minimum_and_from_the_first_version() {
+    let from = |seed| match Choice::default().plan(seed, false).versions {
         Versions::Upgraded { from, .. } => Some(from.number()),
         Versions::Newest => None,
     };
     let versions: BTreeSet<u32> = (1..=30).filter_map(from).collect();
-    assert_eq!(versions, (1..ClusterVersion::NEWEST.number()).collect());
+    assert_eq!(versions, [1, ClusterVersion::MINIMUM.number()].into());
+}
+
+#[test]
+fn only_carts_call_below_the_minimum_version() {
+    for seed in 1..=1_000 {
+        let plan = Choice::default().plan(seed, false);
+        if matches!(plan.versions, Versions::Upgraded { from, .. } if from < ClusterVersion::MINIMUM)
+        {
+            assert!(plan.parts.is_empty() && plan.shoppers == 0, "seed {seed}");
+            assert!(plan.variants.is_empty(), "seed {seed}");
+        }
+    }
 }
 
 #[test]

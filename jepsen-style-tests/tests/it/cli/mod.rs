@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::{CommandFactory as _, Parser};
 use rowlock_jepsen::cli::{
     Args, Command, RUN_MAX, RUN_MIN, SWEEP_LOG, UPGRADE_LENGTH, lengths, nodes, replicas, runs,
-    take,
+    take, upgrade_from,
 };
 use rowlock_jepsen_base::history::faults::Kind;
 use rowlock_jepsen_real::run;
@@ -32,6 +32,20 @@ fn five_nodes_have_three_replicas_of_a_shard_or_five() {
     };
     let of = |seed| (nodes(&args, seed), replicas(&args, seed));
     assert_eq!([1, 2, 5, 10].map(of), [(3, 3), (3, 3), (5, 5), (5, 3)]);
+}
+
+#[test]
+fn rolling_upgrade_begins_at_the_chosen_version_or_at_that_of_the_seed() {
+    let begins_at = |flags: &[&str], seed| {
+        let line = Args::try_parse_from([&["rowlock-jepsen", "run"], flags].concat()).ok()?;
+        let Command::Run(args) = line.command else { panic!("{flags:?}") };
+        Some(upgrade_from(&args, seed).number())
+    };
+
+    assert_eq!([2, 7].map(|seed| begins_at(&[], seed)), [Some(4), Some(3)]);
+    assert_eq!(begins_at(&["--upgrade-from", "3"], 2), Some(3));
+    assert_eq!(begins_at(&["--upgrade-from", "4"], 7), Some(4));
+    assert_eq!(begins_at(&["--upgrade-from", "5"], 2), None);
 }
 
 #[test]

@@ -40,6 +40,7 @@ fn back(back: &SeatsReturned) -> (Option<EventId>, What) {
     (Some(back.event), What::Back { booking, seats })
 }
 
+#[deny(clippy::wildcard_enum_match_arm, reason = "a new kind of change must be decided here")]
 fn read(
     kind: &ChangeKind,
     event_of: impl Fn(&BookingId) -> Option<EventId>,
@@ -96,6 +97,7 @@ fn read(
         | ChangeKind::Consumer { .. }
         | ChangeKind::Organisation(_)
         | ChangeKind::Other => return Vec::new(),
+        _ => return Vec::new(),
     };
     vec![one]
 }

@@ -84,6 +84,11 @@ pub fn booking(response: &Value, user: UserId) -> Option<Booking> {
     if owner != user {
         return None;
     }
+
+    let mut extras = BookingExtras::default();
+    extras.areas = vec![area];
+    (extras.promotion, extras.channel) = (text("promotion"), text("channel"));
+
     Some(Booking {
         id: response["bookingId"].as_str()?.parse().ok()?,
         event,
@@ -100,12 +105,7 @@ pub fn booking(response: &Value, user: UserId) -> Option<Booking> {
         intent: String::new(),
         confirmed_ms: 0,
         decline_reason: String::new(),
-        extras: BookingExtras {
-            areas: vec![area],
-            promotion: text("promotion"),
-            channel: text("channel"),
-            ..BookingExtras::default()
-        },
+        extras,
     })
 }
 
