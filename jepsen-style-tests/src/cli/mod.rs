@@ -376,7 +376,7 @@ fn setup(args: &RunArgs, seed: u64) -> Setup {
 fn workloads(args: &RunArgs, seed: u64) -> Vec<Workload> {
     let mut chosen =
         if args.workload.is_empty() { workloads::of(seed) } else { args.workload.clone() };
-    // The models of these workloads demand the rules of this release's API server, and an upgrade has the previous one too.
+    // Their models demand the rules of this release's API server, and an upgrade has the previous one too.
     if args.workload.is_empty() && !args.only.contains(&Kind::RollingUpgrade) {
         chosen.push(Workload::Tickets);
         chosen.extend(http::workloads());
