@@ -84,12 +84,11 @@ pub fn part_given_to(booking: &Booking, user: UserId) -> Option<Booking> {
     let is_given = booking.state == BookingState::Confirmed && booking.user != user;
     // These decide whether the tickets are valid. Only managers are shown chargebacks and risks.
     let chargebacks = standing_chargebacks(booking).cloned().collect();
-    let extras = BookingExtras {
-        voids: booking.extras.voids.clone(),
-        risk: booking.extras.risk.clone(),
-        money: Some(Box::new(BookingMoney { chargebacks, ..BookingMoney::default() })),
-        ..BookingExtras::default()
-    };
+    let mut extras = BookingExtras::default();
+    extras.voids = booking.extras.voids.clone();
+    extras.risk = booking.extras.risk.clone();
+    extras.money = Some(Box::new(BookingMoney { chargebacks, ..BookingMoney::default() }));
+
     let mut part = Booking {
         user,
         seats: Vec::new(),

@@ -19,8 +19,8 @@ async fn cancel_twice(sale: &Sale, screen: Screen) -> Browser {
     page.check("cancel").await;
     page.click("Cancel the event and refund").await;
     page.see("This event will be cancelled in").await;
-    let found = sale.server.cluster.event_with_cancellation(sale.event.parse().unwrap()).await;
-    let pending = found.unwrap().value.1.unwrap();
+    let found = sale.server.cluster.event(sale.event.parse().unwrap()).await;
+    let pending = found.unwrap().value.cancellation.unwrap();
     assert_eq!(pending.deadline_ms - pending.requested_ms, 900_000);
     page.check("grace-period").await;
     page.click("Take back").await;

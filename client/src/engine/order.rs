@@ -113,7 +113,7 @@ impl Engine {
         }
 
         let related = found.value.related.take().expect("the order was read with its event");
-        let scope = self.scope_of(&related.details.event).await?;
+        let scope = self.scope_of(&related.event).await?;
         Ok(Order::new(scope, found))
     }
 }

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 
-use rowlock_proto::seat_map::REMOVED_REASON;
 use rowlock_proto::v1::command::Kind;
 use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
@@ -13,13 +12,20 @@ use crate::model::error::Error;
 use crate::model::types::Answered;
 use crate::transport::calls::commands;
 use crate::transport::client::Client;
-use crate::transport::wire::{FromWire, IntoWire, UNEXPECTED, case, decode, done};
+use crate::transport::wire::{FromWire, IntoWire, Malformed, case, done};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, FromWire)]
-#[wire(message = Blocked, except(removed))]
+#[wire(message = Blocked)]
 pub struct Blocked {
     pub seats: Vec<BlockedSeats>,
     pub places: Vec<BlockedPlaces>,
+    /// Blocked seats that a change of the plan has removed.
+    #[wire(from = removed_seats)]
+    pub removed: BTreeSet<u32>,
+}
+
+fn removed_seats(removed: Option<v1::RemovedSeats>) -> Result<BTreeSet<u32>, Malformed> {
+    Ok(removed.ok_or(Malformed::new("missing"))?.seats.into_iter().collect())
 }
 
 /// All seats that are blocked for one reason.
@@ -75,30 +81,5 @@ impl Client {
     pub async fn blocked(&self, event: EventId) -> Result<Answered<Blocked>, Error> {
         let query = Query::GetBlocked(v1::GetBlocked { event: event.into_wire() });
         self.read(event.slot(), query, case!(Found::Blocked)).await
-    }
-
-    /// Like [`Self::blocked`], and also returns those of the seats that a change of the plan has removed.
-    pub async fn blocked_with_removed(
-        &self,
-        event: EventId,
-    ) -> Result<Answered<(Blocked, BTreeSet<u32>)>, Error> {
-        let query = Query::GetBlocked(v1::GetBlocked { event: event.into_wire() });
-        self.read(event.slot(), query, |found| {
-            let Found::Blocked(blocked) = found else { return Err(UNEXPECTED) };
-            let removed = removed_seats(&blocked);
-            Ok((decode(blocked)?, removed))
-        })
-        .await
-    }
-}
-
-fn removed_seats(blocked: &v1::Blocked) -> BTreeSet<u32> {
-    match &blocked.removed {
-        Some(removed) => removed.seats.iter().copied().collect(),
-        // Nodes of earlier releases have only the reason.
-        None => {
-            let groups = blocked.seats.iter().filter(|group| group.reason == REMOVED_REASON);
-            groups.flat_map(|group| &group.seats).copied().collect()
-        }
     }
 }

@@ -9,52 +9,21 @@ pub use rowlock_types::EventLife;
 pub use rowlock_types::lifecycle::{CANCELLATION_GRACE_MS_MAX, DayMove, PendingCancellation};
 pub use rowlock_types::money::RefundLine;
 
-use crate::inventory::attributes::{AttributePatch, Holder};
 use crate::model::error::Error;
 pub use crate::model::types::money::RefundPage;
-use crate::model::types::{Answered, Booking, BookingState, Event};
+use crate::model::types::{Answered, Booking, BookingState};
 use crate::transport::calls::commands;
 use crate::transport::client::Client;
-use crate::transport::wire::{FromWire, IntoWire, Malformed, case, done};
+use crate::transport::wire::{IntoWire, case, done};
 
 /// Number of the refund for a payment that came when its seats were gone: its booking has no other refund.
 pub const LATE_REFUND: u32 = 0;
-
-/// Stored key of the mark that [`Client::link_sale_ends`] sets.
-const LINKED_ENDS: &str = "sale-ends.linked";
-
-/// Returns the holder of the whole cluster's attributes.
-fn cluster_holder() -> Holder {
-    Holder::name("cluster", "")
-}
 
 impl Booking {
     /// Returns true if its payment came when its seats were gone, and was not refunded yet: once it was, that is its
     /// only refund.
     pub fn owes_late(&self) -> bool {
         self.state == BookingState::RefundDue && self.extras.refunds.is_empty()
-    }
-}
-
-/// An event, with the data that [`Event`] has no fields for.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct EventDetails {
-    pub event: Event,
-    /// The cancellation, if it is in its grace period.
-    pub cancellation: Option<PendingCancellation>,
-    /// Time at which the desk stops selling; 0 if that is when the event is over.
-    pub desk_ends_ms: u64,
-    /// True if the sale has ended, and [`Client::set_sale_end`] can reopen it.
-    pub can_reopen: bool,
-}
-
-#[doc(hidden)]
-impl FromWire<v1::Event> for EventDetails {
-    fn from_wire(mut wire: v1::Event) -> Result<Self, Malformed> {
-        let cancellation = wire.cancellation.take().map(FromWire::from_wire).transpose()?;
-        let (desk_ends_ms, can_reopen) = (wire.desk_ends_ms, wire.can_reopen);
-        Ok(Self { event: Event::from_wire(wire)?, cancellation, desk_ends_ms, can_reopen })
     }
 }
 
@@ -137,42 +106,6 @@ impl Client {
         pub async fn revoke_cancellation(event: EventId) -> () {
             Kind::RevokeCancellation(v1::RevokeCancellation { event: event.into_wire() })
         } => done;
-    }
-
-    /// Marks the cluster as upgraded from version 1, whose programs know only one end of sale. API servers then move
-    /// the desk's end with the online one while they are equal; [`Self::set_sale_end`] never does. `rowctl upgrade
-    /// finalize` calls this.
-    ///
-    /// Rights: acts as `CLUSTER`; the caller checks who is asking.
-    pub async fn link_sale_ends(&self) -> Result<Answered<()>, Error> {
-        let patch = AttributePatch::default().set(LINKED_ENDS, "true");
-        self.set_attributes(
-            cluster_holder(),
-            patch,
-            crate::model::principal::CLUSTER,
-            crate::model::key::request_key(),
-        )
-        .await
-    }
-
-    /// Returns true if the cluster has the mark of [`Self::link_sale_ends`].
-    pub async fn has_linked_sale_ends(&self) -> Result<bool, Error> {
-        Ok(self.attributes(cluster_holder()).await?.has(LINKED_ENDS))
-    }
-
-    /// Returns an event, together with its cancellation if that is in its grace period.
-    pub async fn event_with_cancellation(
-        &self,
-        event: EventId,
-    ) -> Result<Answered<(Event, Option<PendingCancellation>)>, Error> {
-        let Answered { value, at } = self.event_details(event).await?;
-        Ok(Answered { value: (value.event, value.cancellation), at })
-    }
-
-    /// Returns an event, together with its pending cancellation and the end of its desk sale.
-    pub async fn event_details(&self, event: EventId) -> Result<Answered<EventDetails>, Error> {
-        let kind = Query::GetEvent(v1::GetEvent { event: event.into_wire() });
-        self.read(event.slot(), kind, case!(Found::Event)).await
     }
 
     /// Refunds of an event by booking, after number `after_seq` (0: from the first): what is owed, or

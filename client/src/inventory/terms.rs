@@ -14,7 +14,7 @@ pub use crate::model::types::changes::TermsChange;
 use crate::model::types::{Answered, Booking, Cart, RefundPolicy};
 use crate::transport::calls::commands;
 use crate::transport::client::Client;
-use crate::transport::wire::{FromWire, IntoWire, UNEXPECTED, booking, case, decode, done};
+use crate::transport::wire::{FromWire, IntoWire, booking, case, done};
 
 /// A fee on top of the prices of the places.
 #[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
@@ -74,13 +74,14 @@ pub struct AccessCode {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
-#[wire(message = EventTerms, except(price_rules))]
+#[wire(message = EventTerms)]
 #[non_exhaustive]
 pub struct EventTerms {
     pub limits: Limits,
     /// Fees in force.
     pub fees: Vec<Fee>,
     pub taxes: Vec<Tax>,
+    pub price_rules: PriceRules,
     /// Ticket types on sale, in order, with the price of a place of each category.
     pub ticket_types: Vec<(TicketType, Vec<u64>)>,
     /// Capacities, each with the number of tickets that are held or sold.
@@ -144,7 +145,7 @@ impl EventTerms {
     }
 }
 
-/// Options of an event's taxes and fees, as ascending indexes into them. Later releases add fields.
+/// Options of an event's taxes and fees, as ascending indexes into them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, FromWire)]
 #[wire(message = PriceRules, or_default)]
 #[non_exhaustive]
@@ -382,55 +383,13 @@ impl Client {
         self.write(id.slot(), Principal::seller(seller), key, kind, booking).await
     }
 
-    /// Like [`Client::terms`], with the options of the taxes and fees.
-    #[doc(hidden)]
-    pub async fn terms_with_price_rules(
-        &self,
-        event: EventId,
-        after_code: u32,
-        limit: u32,
-    ) -> Result<Answered<(EventTerms, PriceRules)>, Error> {
-        let query = v1::GetTerms { event: event.into_wire(), after_code, limit, summary: false };
-        self.read_terms(event, query).await
-    }
-
     /// Like [`Client::terms`], without the access codes and without the seats that are allocated to each channel. Use
     /// it for prices, fees and ticket types: the seats of a large season make the full terms slow to read.
     #[doc(hidden)]
     pub async fn terms_summary(&self, event: EventId) -> Result<Answered<EventTerms>, Error> {
-        let found = self.terms_summary_with_price_rules(event).await?;
-        Ok(found.map(|(terms, _)| terms))
-    }
-
-    /// Like [`Client::terms_summary`], with the options of the taxes and fees.
-    #[doc(hidden)]
-    pub async fn terms_summary_with_price_rules(
-        &self,
-        event: EventId,
-    ) -> Result<Answered<(EventTerms, PriceRules)>, Error> {
         let query =
             v1::GetTerms { event: event.into_wire(), after_code: 0, limit: 0, summary: true };
-        let mut found = self.read_terms(event, query).await?;
-
-        // A node of an earlier release sends the seats all the same.
-        let (terms, _) = &mut found.value;
-        terms.channels.iter_mut().for_each(|(.., seats)| seats.clear());
-        Ok(found)
-    }
-
-    async fn read_terms(
-        &self,
-        event: EventId,
-        query: v1::GetTerms,
-    ) -> Result<Answered<(EventTerms, PriceRules)>, Error> {
-        self.read(event.slot(), Query::GetTerms(query), |found| match found {
-            Found::EventTerms(mut terms) => {
-                let rules = decode(terms.price_rules.take())?;
-                Ok((decode(terms)?, rules))
-            }
-            _ => Err(UNEXPECTED),
-        })
-        .await
+        self.read(event.slot(), Query::GetTerms(query), case!(Found::EventTerms)).await
     }
 }
 

@@ -11,10 +11,9 @@ pub use rowlock_types::access::{BookingAccess, Correction, Replacement, Replacem
 use rowlock_types::purchases::{PendingChange, PurchaseRecord};
 
 use crate::inventory::attributes::Attributes;
-use crate::inventory::life::EventDetails;
 use crate::model::error::Error;
 use crate::model::principal::Principal;
-use crate::model::types::{Answered, Booking, Buyer, Page};
+use crate::model::types::{Answered, Booking, Buyer, Event, Page};
 use crate::sales::ledger::Ledger;
 use crate::transport::calls::commands;
 use crate::transport::client::Client;
@@ -43,7 +42,7 @@ pub struct Order {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Related {
-    pub details: EventDetails,
+    pub event: Event,
     /// The order's own attributes.
     pub attributes: Attributes,
 }
@@ -104,9 +103,9 @@ impl Client {
         self.read(id.slot(), Ask::GetBooking(query), |found| match found {
             Found::BookingWithEvent(all) => {
                 let v1::BookingWithEvent { booking, attributes, event } = *all;
-                let details = decode(event.ok_or(UNEXPECTED)?)?;
+                let event = decode(event.ok_or(UNEXPECTED)?)?;
                 let attributes = decode(attributes.ok_or(UNEXPECTED)?)?;
-                let related = Some(Box::new(Related { details, attributes }));
+                let related = Some(Box::new(Related { event, attributes }));
                 Ok(Order { related, ..decode(booking.ok_or(UNEXPECTED)?)? })
             }
             _ => Err(UNEXPECTED),

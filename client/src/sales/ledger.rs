@@ -1,20 +1,15 @@
 //! Details of a sold booking's money: cash rounding, refunds of an amount, tenders of refunds, and the value of its
-//! places. Later releases add fields.
+//! places.
 
-use rowlock_proto::v1::query::Kind as Query;
-use rowlock_proto::v1::query_reply::Kind as Found;
-use rowlock_proto::{BookingId, EventId, UserId, v1};
+use rowlock_proto::{BookingId, UserId};
 use rowlock_types::ledger::RefundDetail;
 use rowlock_types::money::combined::CombinedOrder;
 use rowlock_types::money::seasons::SeasonDate;
 pub use rowlock_types::money::{ChargebackShift, RefundReport};
 use rowlock_types::moves::Move;
 
-use crate::model::error::Error;
-use crate::model::types::{Answered, Booking, Page};
 use crate::sales::money::Tender;
-use crate::transport::client::Client;
-use crate::transport::wire::{FromWire, IntoWire, UNEXPECTED, Unreadable, decode};
+use crate::transport::wire::FromWire;
 
 /// Details of a booking's money. They are empty if it paid just the prices of its places, or nothing yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, FromWire)]
@@ -122,44 +117,5 @@ impl Ledger {
             0 => format!("{booking}:refund:{refund}"),
             failures => format!("{booking}:refund:{refund}:{failures}"),
         }
-    }
-}
-
-fn with_ledger(mut booking: v1::Booking) -> Result<(Booking, Ledger), Unreadable> {
-    let ledger = decode(booking.ledger.take())?;
-    Ok((decode(booking)?, ledger))
-}
-
-#[doc(hidden)]
-impl Client {
-    /// Like [`Client::booking`], with the details of the booking's money.
-    pub async fn booking_with_ledger(
-        &self,
-        id: BookingId,
-    ) -> Result<Answered<(Booking, Ledger)>, Error> {
-        let query = v1::GetBooking { booking: id.into_wire(), ..v1::GetBooking::default() };
-        self.read(id.slot(), Query::GetBooking(query), |found| match found {
-            Found::Booking(booking) => with_ledger(booking),
-            _ => Err(UNEXPECTED),
-        })
-        .await
-    }
-
-    /// Like [`Client::bookings`], with the details of each booking's money.
-    pub async fn bookings_with_ledgers(
-        &self,
-        event: EventId,
-        after_seq: u32,
-        limit: u32,
-    ) -> Result<Answered<Page<(Booking, Ledger)>>, Error> {
-        let query = v1::ListBookings { event: event.into_wire(), after_seq, limit };
-        self.read(event.slot(), Query::ListBookings(query), |found| match found {
-            Found::Bookings(v1::BookingList { bookings, more }) => {
-                let items = bookings.into_iter().map(with_ledger).collect::<Result<_, _>>()?;
-                Ok(Page { items, more })
-            }
-            _ => Err(UNEXPECTED),
-        })
-        .await
     }
 }

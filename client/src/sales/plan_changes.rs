@@ -125,8 +125,7 @@ fn is_open_renewal(order: &Order) -> bool {
 impl Client {
     /// Returns the seats that changes of the plan have removed. They are still in the map, and blocked.
     pub async fn removed_seats(&self, event: EventId) -> Result<BTreeSet<u32>, Error> {
-        let (_, removed) = self.blocked_with_removed(event).await?.value;
-        Ok(removed)
+        Ok(self.blocked(event).await?.value.removed)
     }
 
     /// Finds the bookings that a change of this event's map affects, and all that prevents it. It changes nothing.
@@ -135,13 +134,14 @@ impl Client {
         event: &Event,
         mut change: PlanChange,
     ) -> Result<PlanPreview, Error> {
-        let (blocked, mut restored) = self.blocked_with_removed(event.id).await?.value;
+        let blocked = self.blocked(event.id).await?.value;
+        let mut restored = blocked.removed;
         change.removed.retain(|seat| !restored.remove(seat));
 
         let mut affected = Box::pin(self.affected_seats(event.id, &change)).await?;
         let map = Box::pin(self.seat_map_of(event)).await?;
         let terms = self.terms(event.id, 0, 0).await?.value;
-        let details = self.event_details(event.id).await?.value;
+        let current = self.event(event.id).await?.value;
 
         // Only its booking tells a renewal from another hold.
         let has_holds = affected.iter().any(|it| it.state == BookingState::Held);
@@ -175,7 +175,7 @@ impl Client {
         let all_blocked =
             BTreeSet::from_iter(blocked.seats.iter().flat_map(|it| &it.seats).copied());
         let sales = Sales {
-            details: &details,
+            event: &current,
             map: &map,
             from: event.spec.map,
             terms: &terms,

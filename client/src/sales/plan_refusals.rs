@@ -12,14 +12,13 @@ use rowlock_proto::{BookingId, ErrorCode, SeatMapHash};
 use rowlock_types::SEATS_PER_HOLD_MAX;
 
 use super::buyers::Order;
-use crate::inventory::life::EventDetails;
 use crate::inventory::terms::{Day, EventTerms};
 use crate::model::error::Refusal;
-use crate::model::types::{Booking, EventState};
+use crate::model::types::{Booking, Event, EventState};
 
 /// The state of an event that a change of its plan must fit.
 pub(super) struct Sales<'a> {
-    pub(super) details: &'a EventDetails,
+    pub(super) event: &'a Event,
     /// The map that the change was computed from, and its hash.
     pub(super) map: &'a SeatMap,
     pub(super) from: SeatMapHash,
@@ -70,7 +69,7 @@ impl Sales<'_> {
         recategorised: &[Conflict],
     ) -> Vec<Refusal> {
         let mut all = Vec::from_iter(self.check_state());
-        if self.details.event.spec.map != self.from {
+        if self.event.spec.map != self.from {
             // The other rules would compare the change with the counts of another map.
             let detail = "the event's plan has changed meanwhile; read it, and edit it again";
             all.push(refusal(ErrorCode::SeatMapChanged, detail));
@@ -90,9 +89,8 @@ impl Sales<'_> {
     }
 
     fn check_state(&self) -> Option<Refusal> {
-        let EventDetails { event, cancellation, can_reopen, .. } = self.details;
-        if event.state == EventState::Cancelled || (event.state == EventState::Ended && !can_reopen)
-        {
+        let Event { state, cancellation, can_reopen, .. } = *self.event;
+        if state == EventState::Cancelled || (state == EventState::Ended && !can_reopen) {
             let detail = "the event is cancelled or over, so its plan can't change";
             return Some(refusal(ErrorCode::EventStateConflict, detail));
         }
@@ -137,7 +135,7 @@ impl Sales<'_> {
     fn check_area_sizes(&self, new: &SeatMap) -> Vec<Refusal> {
         let mut refusals = Vec::new();
         let sizes = self.map.areas.iter().zip(&new.areas);
-        for ((area, counts), (old, new)) in (0..).zip(&self.details.event.areas).zip(sizes) {
+        for ((area, counts), (old, new)) in (0..).zip(&self.event.areas).zip(sizes) {
             if new.capacity >= old.capacity {
                 continue;
             }
@@ -243,7 +241,7 @@ impl Sales<'_> {
 
         let day_count = days(self.terms).len().max(1) as u64;
         for (at, area) in map.areas.iter().enumerate() {
-            let taken = self.details.event.areas.get(at).map_or(0, |it| it.capacity - it.free());
+            let taken = self.event.areas.get(at).map_or(0, |it| it.capacity - it.free());
             let left = (u64::from(area.capacity) * day_count).saturating_sub(taken.into());
             *free.entry(area.category.into()).or_default() += left;
         }

@@ -48,7 +48,7 @@ pub async fn event_of(app: &App, booking: &Booking) -> Result<Event, Problem> {
 
 /// Returns the event that was read with an order, or else reads it.
 pub async fn event_with(app: &App, order: &StoredOrder) -> Result<Event, Error> {
-    event_unless_known(app, order, order.related.as_ref().map(|it| &it.details.event)).await
+    event_unless_known(app, order, order.related.as_ref().map(|it| &it.event)).await
 }
 
 /// Reads the event of a booking, unless this request has done so.

@@ -8,7 +8,6 @@ use api_domain::owner::StoredOrder;
 use api_domain::places::places;
 use api_domain::ticket::{Context, PaymentMode};
 use api_payments::test_mode::is_test_payment;
-use rowlock_client::life::EventDetails;
 use rowlock_client::types::{Booking, BookingState, Event};
 use rowlock_client::{Answered, Error};
 
@@ -25,7 +24,7 @@ pub async fn order_with_event(
     mut found: Answered<StoredOrder>,
 ) -> Result<(Answered<Order>, Option<Box<Event>>), Error> {
     let at = found.at;
-    let known = found.value.related.take().map(|it| Answered { value: it.details, at });
+    let known = found.value.related.take().map(|it| Answered { value: it.event, at });
     let (context, event) = read(app, std::slice::from_ref(&found.value.booking), known).await?;
     Ok((found.map(|stored| Order::new(stored, context)), event))
 }
@@ -38,10 +37,10 @@ pub async fn context(app: &App, bookings: &[Booking]) -> Result<Context, Error> 
 async fn read(
     app: &App,
     bookings: &[Booking],
-    known: Option<Answered<EventDetails>>,
+    known: Option<Answered<Event>>,
 ) -> Result<(Context, Option<Box<Event>>), Error> {
     let Some(sold) = bookings.iter().find(|it| it.state == BookingState::Confirmed) else {
-        return Ok((Context::NONE, known.map(|it| Box::new(it.value.event))));
+        return Ok((Context::NONE, known.map(|it| Box::new(it.value))));
     };
     // A ticket is stored only once something has happened to it, so most bookings need no read of visits.
     let changed: Vec<_> =
@@ -50,12 +49,17 @@ async fn read(
         bookings.iter().flat_map(places).map(|it| it.ticket_type).collect();
     types.remove("");
     let visits = Box::pin(app.inventory.visits(sold.event, &changed)).await?;
-    let Answered { value: EventDetails { event, cancellation, .. }, at } = match known {
+    let Answered { value: event, at } = match known {
         Some(known) => known,
-        None => Box::pin(app.inventory.event_details(sold.event)).await?,
+        None => Box::pin(app.inventory.event(sold.event)).await?,
     };
-    let mut context =
-        Context::new(&event, cancellation.is_some(), payment_mode(app), visits, time::now(at));
+    let mut context = Context::new(
+        &event,
+        event.cancellation.is_some(),
+        payment_mode(app),
+        visits,
+        time::now(at),
+    );
     if !types.is_empty() {
         let terms = Box::pin(app.inventory.terms_summary(sold.event)).await?.value;
         types.into_iter().for_each(|name| context.add_days(&terms, name));

@@ -122,6 +122,7 @@ impl Broadcasters {
     }
 
     /// Handles a change from the feed.
+    #[deny(clippy::wildcard_enum_match_arm, reason = "a new kind of change must be decided here")]
     pub fn observe(&self, revision: u64, kind: &ChangeKind) {
         match kind {
             ChangeKind::EventChanged { event, .. }
@@ -171,6 +172,7 @@ impl Broadcasters {
             | ChangeKind::Money { .. }
             | ChangeKind::Consumer { .. }
             | ChangeKind::Other => {}
+            _ => {}
         }
     }
 }

@@ -7,7 +7,6 @@ use api_base::money::{self, Amount, Decimal};
 use api_base::problem::Problem;
 use api_base::time;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use rowlock_client::life::EventDetails;
 use rowlock_client::types::{
     Event, EventId, EventPatch, EventPlace, EventSpec, EventState, OrganisationId, Venue,
     VenueEntry,
@@ -399,7 +398,7 @@ pub async fn apply_venue_change(call: &Call, entry: &VenueEntry) -> Result<(), P
 /// An event with what only its managers see.
 #[derive(Debug)]
 pub struct ManagerDetails {
-    pub details: EventDetails,
+    pub event: Event,
     pub prices: BTreeMap<String, Amount>,
     pub sold_by: SoldBy,
     /// `None` in a stale answer.
@@ -411,10 +410,10 @@ pub struct ManagerDetails {
 
 async fn for_manager(
     app: &App,
-    found: Answered<EventDetails>,
+    found: Answered<Event>,
     is_current: bool,
 ) -> Result<Answered<ManagerDetails>, Problem> {
-    let event = &found.value.event;
+    let event = &found.value;
     let prices = named_prices(&event.spec, &*app.layout_of(event).await?);
     let grace_seconds_max = is_current.then_some(lifecycle::GRACE_SECONDS_MAX);
     let sold_by = sold_by::shown(app, event.id).await;
@@ -427,8 +426,8 @@ async fn for_manager(
         let read = Box::pin(Backlog::read(&app.inventory, event));
         emails = tokio::time::timeout(OPTIONAL_TIME_MAX, read).await.unwrap_or_default();
     }
-    Ok(found.map(|details| ManagerDetails {
-        details,
+    Ok(found.map(|event| ManagerDetails {
+        event,
         prices,
         sold_by,
         grace_seconds_max,
@@ -451,14 +450,14 @@ pub async fn read_if_managed(
     {
         return Ok(None);
     }
-    let found = reads.find(|client| async move { client.event_details(id).await }).await?;
+    let found = reads.find(|client| async move { client.event(id).await }).await?;
     for_manager(reads.app, found, reads.are_current()).await.map(Some)
 }
 
 /// Reads an event after a change, and shows the change in this server's cache and search at once.
 pub async fn reload(app: &App, id: EventId) -> Result<Answered<ManagerDetails>, Problem> {
-    let found = app.inventory.event_details(id).await?;
-    let event = &found.value.event;
+    let found = app.inventory.event(id).await?;
+    let event = &found.value;
     app.events.refresh(event);
     app.put_into_index(event.clone(), found.at.revision).await?;
     for_manager(app, found, true).await

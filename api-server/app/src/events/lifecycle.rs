@@ -115,7 +115,7 @@ pub async fn set_end(call: &Call, event: &Event, new: SaleEnd) -> Result<(), Pro
     };
 
     if let Some(desk_ms) = desk_ms
-        && desk_ms != app.inventory.event_details(event.id).await?.value.desk_ends_ms
+        && desk_ms != app.inventory.event(event.id).await?.value.desk_ends_ms
     {
         let key = request.step_key();
         let set = app.inventory.set_desk_sale_end(event.id, desk_ms, caller.user, key).await;

@@ -7,7 +7,7 @@
 use api_base::i18n::{decimal, t};
 use api_base::ticket_days::remove_expired_types;
 use api_base::{money, time};
-use rowlock_client::terms::{EventTerms, PriceRules, Sum, TicketType};
+use rowlock_client::terms::{EventTerms, Sum, TicketType};
 use rowlock_client::types::{Event, EventId};
 use rowlock_client::{Answered, Error};
 use rowlock_proto::currency::steps;
@@ -39,11 +39,8 @@ pub struct PriceList {
 }
 
 /// Reads an event's terms without their access codes and kept seats.
-pub async fn read_terms(
-    reads: &Reads<'_>,
-    id: EventId,
-) -> Result<Answered<(EventTerms, PriceRules)>, Error> {
-    reads.read(|client| async move { client.terms_summary_with_price_rules(id).await }).await
+pub async fn read_terms(reads: &Reads<'_>, id: EventId) -> Result<Answered<EventTerms>, Error> {
+    reads.read(|client| async move { client.terms_summary(id).await }).await
 }
 
 fn narrow(categories: &[u32]) -> Vec<u8> {
@@ -67,7 +64,8 @@ impl PriceList {
     }
 
     /// Returns the prices under the event's terms, with all their ticket types.
-    pub fn of(event: &Event, terms: &EventTerms, rules: &PriceRules) -> Self {
+    pub fn of(event: &Event, terms: &EventTerms) -> Self {
+        let rules = &terms.price_rules;
         let fees = terms.fees.iter().map(|fee| stored::Fee {
             name: fee.name.clone(),
             kind: fee.sum,
@@ -94,7 +92,7 @@ impl PriceList {
                 additional_taxes: rules.additional_taxes.clone(),
                 waived_fees: rules.waived_fees.clone(),
             },
-            added_taxes: Taxes { all: &terms.taxes, additional: &rules.additional_taxes }.added(),
+            added_taxes: Taxes::of(terms).added(),
             ..Self::plain(event)
         }
     }
@@ -105,10 +103,10 @@ impl PriceList {
     }
 
     /// Like [`Self::read`], for terms from [`read_terms`].
-    pub fn on_sale(event: &Event, found: Answered<(EventTerms, PriceRules)>) -> Self {
-        let (mut terms, rules) = found.value;
+    pub fn on_sale(event: &Event, found: Answered<EventTerms>) -> Self {
+        let mut terms = found.value;
         remove_expired_types(&mut terms, time::now(found.at).ms());
-        Self::of(event, &terms, &rules)
+        Self::of(event, &terms)
     }
 
     /// Returns the ticket types, each with its price in every category before fees and added taxes.

@@ -2,7 +2,7 @@
 
 use api_base::i18n::decimal;
 use api_base::money;
-use rowlock_client::terms::{EventTerms, PriceRules, Tax};
+use rowlock_client::terms::{EventTerms, Tax};
 
 /// An event's taxes, and the indexes of the additional ones.
 #[derive(Clone, Copy, Debug)]
@@ -16,8 +16,8 @@ const fn applies_to_all(tax: &Tax) -> bool {
 }
 
 impl<'a> Taxes<'a> {
-    pub fn of((terms, rules): &'a (EventTerms, PriceRules)) -> Self {
-        Self { all: &terms.taxes, additional: &rules.additional_taxes }
+    pub fn of(terms: &'a EventTerms) -> Self {
+        Self { all: &terms.taxes, additional: &terms.price_rules.additional_taxes }
     }
 
     /// Returns the taxes, with their indexes, that are charged on something: the first ordinary one that `names` it or

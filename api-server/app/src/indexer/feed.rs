@@ -184,6 +184,7 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64) {
 }
 
 /// Applies a change to the index. Events in `changed` are read again at once, stale ones at a later refresh.
+#[deny(clippy::wildcard_enum_match_arm, reason = "a new kind of change must be decided here")]
 fn apply_change(
     app: &App,
     change: &Change,
@@ -291,6 +292,7 @@ fn apply_change(
         | ChangeKind::ScanConflict { .. }
         | ChangeKind::Consumer { .. }
         | ChangeKind::Other => {}
+        _ => {}
     }
 }
 

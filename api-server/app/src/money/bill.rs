@@ -58,10 +58,10 @@ impl Bill {
     /// Reads the event's terms, if the booking has fees or added taxes. Without them the bill still adds up.
     pub async fn read(app: &App, event: &Event, booking: &Booking, layout: &Layout) -> Self {
         if needs_terms(booking)
-            && let Ok(found) = app.inventory.terms_summary_with_price_rules(event.id).await
+            && let Ok(found) = app.inventory.terms_summary(event.id).await
         {
-            let (terms, rules) = found.value;
-            return Self::new(booking, layout, PriceList::of(event, &terms, &rules), &terms.fees);
+            let terms = found.value;
+            return Self::new(booking, layout, PriceList::of(event, &terms), &terms.fees);
         }
         Self {
             full_prices: None,
@@ -74,8 +74,8 @@ impl Bill {
     pub async fn of_printer(app: &App, printer: &Printer) -> Self {
         let Printer { event, booking, layout, terms, .. } = printer;
         match terms.as_deref() {
-            Some((terms, rules)) if needs_terms(booking) => {
-                Self::new(booking, layout, PriceList::of(event, terms, rules), &terms.fees)
+            Some(terms) if needs_terms(booking) => {
+                Self::new(booking, layout, PriceList::of(event, terms), &terms.fees)
             }
             Some(_) | None => Self::read(app, event, booking, layout).await,
         }

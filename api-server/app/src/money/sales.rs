@@ -372,10 +372,10 @@ pub async fn report(call: &Call<Unchecked>, id: &str, by: GroupBy) -> Result<Rep
     let mut counter = ReportBuilder::new(&event, &layout, by);
     let mut after = 0;
     loop {
-        let page = app.inventory.bookings_with_ledgers(event.id, after, PAGE_BOOKINGS).await?.value;
-        for (booking, ledger) in &page.items {
-            after = after.max(booking.id.locator().seq());
-            counter.add(booking, ledger);
+        let page = app.inventory.orders(event.id, after, PAGE_BOOKINGS).await?.value;
+        for order in &page.items {
+            after = after.max(order.id.locator().seq());
+            counter.add(&order.booking, &order.ledger);
         }
         if !page.more || page.items.is_empty() {
             return Ok(counter.build());

@@ -51,15 +51,14 @@ impl Checkout {
         read_at: Position,
         event: Event,
     ) -> Result<Self, Problem> {
-        let found =
-            app.inventory.not_before(read_at).terms_summary_with_price_rules(event.id).await?;
-        let (mut terms, rules) = found.value;
+        let found = app.inventory.not_before(read_at).terms_summary(event.id).await?;
+        let mut terms = found.value;
         let days = DaysByType::from_terms(&terms, hold).of(places(hold));
         remove_expired_types(&mut terms, time::now(found.at).ms());
         Ok(Self {
             seller: Seller::of(app, &event).await,
             layout: app.layout_of(&event).await?,
-            prices: PriceList::of(&event, &terms, &rules),
+            prices: PriceList::of(&event, &terms),
             fees: terms.fees,
             now: time::now(found.at),
             days,

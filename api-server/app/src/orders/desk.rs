@@ -114,6 +114,6 @@ pub async fn sell(
 }
 
 /// Returns an event's revenue and refunds, and the total of its imported orders.
-pub async fn revenue(app: &App, event: EventId) -> Result<Answered<(EventMoney, u64)>, Error> {
-    app.inventory.event_money_with_imports(event).await
+pub async fn revenue(app: &App, event: EventId) -> Result<Answered<EventMoney>, Error> {
+    app.inventory.event_money(event).await
 }

@@ -22,7 +22,7 @@ pub async fn ledger(app: &App, booking: &Booking) -> Result<Option<Ledger>, rowl
     if booking.extras.money.is_none() && booking.extras.refunds.is_empty() {
         return Ok(None);
     }
-    Ok(Some(app.inventory.booking_with_ledger(booking.id).await?.value.1))
+    Ok(Some(*app.inventory.order(booking.id).await?.value.ledger))
 }
 
 /// Returns the buyer. Only sellers can see another user's booking, and they are also shown the account that bought it.

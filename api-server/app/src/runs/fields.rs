@@ -69,9 +69,9 @@ pub(super) fn merge(
     layout: &Layout,
     choice: &Choice<'_>,
 ) -> Result<(Box<Settings>, BTreeSet<Part>), Problem> {
-    let shift = Shift { from: &from.details.event, to: to.spec() };
+    let shift = Shift { from: &from.event, to: to.spec() };
     let mut moved = from.clone();
-    for ms in [&mut moved.details.desk_ends_ms, &mut moved.details.event.life.sale_ends_ms] {
+    for ms in [&mut moved.event.desk_ends_ms, &mut moved.event.life.sale_ends_ms] {
         *ms = shift.with_date(*ms)?;
     }
     let days: Vec<Day> = from.terms.capacities.iter().filter_map(|(it, _)| it.day).collect();
@@ -216,22 +216,22 @@ impl<'a> Walk<'a> {
             json!((ms != 0).then(|| local_minutes(ms, spec) - local_minutes(spec.date_ms, spec)))
         };
         self.enter(Part::Details, "");
-        fields!(self, from.spec(), to.details.event.spec, {
+        fields!(self, from.spec(), to.event.spec, {
             "name": name => plain,
             "description": description => plain,
             "category": category => plain,
             "imageUrl": image_url => |url| json!((!url.is_empty()).then_some(url)),
         });
         self.enter(Part::SaleStart, "");
-        fields!(self, from.spec(), to.details.event.spec, {
+        fields!(self, from.spec(), to.event.spec, {
             "saleStartDate": sale_start_ms => |&ms| json!(time::rfc3339(ms)),
         });
         self.enter(Part::Times, "times.");
-        fields!(self, from.details, to.details, {
+        fields!(self, from, to, {
             "doorsMinutesBefore": event.life.doors_before_ms => minutes,
             "endMinutesAfter": event.life.lasts_ms => minutes,
             "saleEndMinutesAfter": event.life.sale_ends_ms => after_start,
-            "deskSaleEndMinutesAfter": desk_ends_ms => after_start,
+            "deskSaleEndMinutesAfter": event.desk_ends_ms => after_start,
         });
     }
 
@@ -272,7 +272,7 @@ impl<'a> Walk<'a> {
 
     fn tickets(&mut self, from: &Settings, to: &mut Settings) {
         self.enter(Part::Prices, "");
-        self.prices(&from.spec().prices, &mut to.details.event.spec.prices);
+        self.prices(&from.spec().prices, &mut to.event.spec.prices);
         let types = (&*from.terms.ticket_types, &mut to.terms.ticket_types);
         self.list(
             Part::TicketTypes,
@@ -311,14 +311,14 @@ impl<'a> Walk<'a> {
             }
         };
         let [new, mut fees] =
-            [from, &*to].map(|it| with_marks(&it.terms.fees, &it.price_rules.waived_fees));
+            [from, &*to].map(|it| with_marks(&it.terms.fees, &it.terms.price_rules.waived_fees));
         self.list(Part::Fees, (&new, &mut fees), |it| format!("fees.{}", it.0.name), |walk, from, to| {
             fields!(walk, from.0, to.0, { "amount": sum => sum, "categories": categories => names });
             walk.field("waivedIfFree", &from.1, &mut to.1, plain);
         });
-        (to.terms.fees, to.price_rules.waived_fees) = without_marks(fees);
-        let [new, mut taxes] =
-            [from, &*to].map(|it| with_marks(&it.terms.taxes, &it.price_rules.additional_taxes));
+        (to.terms.fees, to.terms.price_rules.waived_fees) = without_marks(fees);
+        let [new, mut taxes] = [from, &*to]
+            .map(|it| with_marks(&it.terms.taxes, &it.terms.price_rules.additional_taxes));
         self.list(
             Part::Taxes,
             (&new, &mut taxes),
@@ -333,7 +333,7 @@ impl<'a> Walk<'a> {
                 walk.field("additional", &from.1, &mut to.1, plain);
             },
         );
-        (to.terms.taxes, to.price_rules.additional_taxes) = without_marks(taxes);
+        (to.terms.taxes, to.terms.price_rules.additional_taxes) = without_marks(taxes);
         let mut policy = Vec::from_iter(to.terms.refund_policy);
         let policies = (from.terms.refund_policy.as_slice(), &mut policy);
         self.list(
@@ -361,8 +361,8 @@ impl<'a> Walk<'a> {
         });
         self.enter(Part::Limits, "");
         fields!(self, from, to, {
-            "holdSeconds": details.event.spec.hold_ttl_ms => seconds,
-            "maxSeatsPerUser": details.event.spec.max_seats_per_user => limit,
+            "holdSeconds": event.spec.hold_ttl_ms => seconds,
+            "maxSeatsPerUser": event.spec.max_seats_per_user => limit,
             "limits.maxPlacesPerOrder": terms.limits.places_per_order_max => limit,
             "limits.maxHeldPlaces": terms.limits.held_places_max => limit,
             "limits.maxLapsedHolds": terms.limits.lapsed_holds_max => limit,

@@ -76,7 +76,8 @@ pub async fn list(call: &Call<Option<Caller>>, id: EventId) -> Result<VisibleDat
     let event = found.value;
     let mut dates = dates_of(app, &event, time::now(found.at));
     // All dates have the same organisation, so whoever may see one draft may see all.
-    let draft = Event { state: EventState::Draft, ..event };
+    let mut draft = event;
+    draft.state = EventState::Draft;
     let sees_drafts = access::require_visible(app, caller.as_ref(), &draft).await.is_ok();
     let sees_places = match caller {
         Some(caller) if !sees_drafts && caller.scopes.is_none() => {

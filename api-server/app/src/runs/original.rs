@@ -45,7 +45,7 @@ impl<'a> Original<'a> {
         let app = &call.app;
         let mut settings = Box::pin(Settings::read(app, id)).await?;
         settings.keeps_code_dates = keeps_code_dates;
-        let spec = &mut settings.details.event.spec;
+        let spec = &mut settings.event.spec;
         // Changes of a venue don't reach events that are over.
         let venue = app.inventory.venue(spec.venue).await?.value.venue;
         (spec.venue_name, spec.city, spec.country) = (venue.name, venue.city, venue.country);
@@ -59,7 +59,7 @@ impl<'a> Original<'a> {
     }
 
     pub(super) fn rename(&mut self, name: String) {
-        self.settings.details.event.spec.name = name;
+        self.settings.event.spec.name = name;
     }
 
     /// Makes the event the first date of a run, unless it is in one. Returns the run.
@@ -67,7 +67,7 @@ impl<'a> Original<'a> {
         if let Some(run) = self.settings.attributes.get(RUN)? {
             return Ok(run);
         }
-        let id = self.settings.details.event.id;
+        let id = self.settings.event.id;
         self.name_run(id, id).await?;
         Ok(id)
     }
@@ -109,7 +109,7 @@ impl<'a> Original<'a> {
             Ok(_) | Err(_) => {}
         }
 
-        let dates = (&self.settings.details.event, id);
+        let dates = (&self.settings.event, id);
         Box::pin(hall_changes::record_copy(&app.inventory, dates, caller.user, request.step_key()))
             .await?;
 
@@ -126,7 +126,7 @@ impl<'a> Original<'a> {
         moves_sale: bool,
     ) -> Result<(EventId, bool), Problem> {
         let Call { app, request, .. } = self.call;
-        let own = self.settings.details.event.id;
+        let own = self.settings.event.id;
         let key = request.with_body(&date_digest(run, date_ms, 0)).key();
         let time = RunTime { call: self.call, run, date_ms };
         let mut known = time.candidates().await?;

@@ -10,13 +10,12 @@ use api_domain::now::Now;
 use futures_util::future::{try_join, try_join4};
 use rowlock_client::blocked::Blocked;
 use rowlock_client::buyers::BuyerRules;
-use rowlock_client::life::EventDetails;
 use rowlock_client::queue::{QueuePhase, QueueRules};
 use rowlock_client::risk::RiskLimits;
 use rowlock_client::terms::{
-    AccessCode, Capacity, Channel, Day, EventTerms, PriceRules, Promotion, TicketType,
+    AccessCode, Capacity, Channel, Day, EventTerms, Promotion, TicketType,
 };
-use rowlock_client::types::{EventId, EventPatch, EventSpec, RequestKey, UserId};
+use rowlock_client::types::{Event, EventId, EventPatch, EventSpec, RequestKey, UserId};
 use rowlock_client::waitlist::WaitlistRules;
 use rowlock_client::{Client, Error};
 use rowlock_facts::attributes::keys::event::{ANNOUNCED_MAP, RUN, SEASONS};
@@ -95,17 +94,14 @@ pub(super) struct Settings {
     pub(super) now: Now,
     /// If true, copies keep the times of codes that outlast the event.
     pub(super) keeps_code_dates: bool,
-    pub(super) details: EventDetails,
+    pub(super) event: Event,
     pub(super) attributes: AttributesOf<EventId>,
     pub(super) terms: EventTerms,
-    pub(super) price_rules: PriceRules,
     codes: Vec<AccessCode>,
     pub(super) buyer_rules: BuyerRules,
     pub(super) risk: RiskLimits,
     pub(super) waitlist: WaitlistRules,
     blocked: Blocked,
-    /// The blocked seats that a change of the plan has removed.
-    removed: BTreeSet<u32>,
     /// The channel of the late sale, if the event has one.
     late_channel: Option<String>,
     /// `None` if the event has no waiting room, or has closed it.
@@ -124,10 +120,10 @@ impl Settings {
     pub(super) async fn read(app: &App, id: EventId) -> Result<Box<Self>, Error> {
         let inventory = &app.inventory;
         let sale = Box::pin(try_join4(
-            inventory.event_details(id),
+            inventory.event(id),
             app.fresh_attributes(id),
-            inventory.terms_with_price_rules(id, 0, 0),
-            inventory.blocked_with_removed(id),
+            inventory.terms(id, 0, 0),
+            inventory.blocked(id),
         ));
         let buyers = Box::pin(try_join4(
             inventory.buyer_rules(id),
@@ -135,9 +131,9 @@ impl Settings {
             inventory.waitlist(id),
             open_waiting_room(inventory, id),
         ));
-        let ((details, attributes, terms, blocked), (buyer_rules, risk, waitlist, waiting_room)) =
+        let ((event, attributes, terms, blocked), (buyer_rules, risk, waitlist, waiting_room)) =
             try_join(sale, buyers).await?;
-        let (mut terms, price_rules) = terms.value;
+        let mut terms = terms.value;
         // A season's dates are fixed, so no other date gets its channel.
         let seasons = attributes.entries(SEASONS)?;
         terms
@@ -145,31 +141,28 @@ impl Settings {
             .retain(|(channel, ..)| seasons.iter().all(|(_, name)| *name != channel.name));
         let has_codes = !terms.channels.is_empty();
         let late_sale = match has_codes {
-            true => late_sales::Names::find(app, &details.value.event, &attributes).await?,
+            true => late_sales::Names::find(app, &event.value, &attributes).await?,
             false => None,
         };
-        let (blocked, removed) = blocked.value;
 
         Ok(Box::new(Self {
-            now: time::now(details.at),
+            now: time::now(event.at),
             keeps_code_dates: false,
-            details: details.value,
+            event: event.value,
             attributes,
             codes: if has_codes { codes::access_codes(app, id).await? } else { Vec::new() },
             terms,
-            price_rules,
             buyer_rules,
             risk: risk.value.limits,
             waitlist: waitlist.value.rules,
-            blocked,
-            removed,
+            blocked: blocked.value,
             late_channel: late_sale.map(|names| names.channel),
             waiting_room,
         }))
     }
 
     pub(super) const fn spec(&self) -> &EventSpec {
-        &self.details.event.spec
+        &self.event.spec
     }
 
     fn ticket_types(&self) -> Vec<TicketType> {
@@ -182,7 +175,7 @@ impl Settings {
         date_ms: u64,
         is_copied: impl Fn(CodeKind, &str) -> bool,
     ) -> Vec<MovedEnd> {
-        let from = &self.details.event;
+        let from = &self.event;
         let shift = Shift { from, to: &EventSpec { date_ms, ..from.spec.clone() } };
         code_dates::warnings(from, &self.terms, |kind, name, ends_ms| {
             shift
@@ -195,8 +188,7 @@ impl Settings {
     /// Returns the settings with the indexes that their places have in the plan of `to`, matched by label. Places that
     /// either plan has lost are left out, except that a new date loses them too.
     async fn with_places_of(&self, app: &App, to: &Self) -> Result<Box<Self>, Error> {
-        let (own, other) =
-            (app.layout_of(&self.details.event).await?, app.layout_of(&to.details.event).await?);
+        let (own, other) = (app.layout_of(&self.event).await?, app.layout_of(&to.event).await?);
         let is_same = self.spec().map == to.spec().map;
         let find = |&seat: &u32| match own.place(seat).filter(|_| !is_same) {
             Some(it) => other.find(&it.section.name, &it.row.label, &it.seat.label),
@@ -204,9 +196,14 @@ impl Settings {
         };
         let mut matched = Box::new(self.clone());
         let match_seats = |seats: &[u32]| -> Vec<u32> {
-            seats.iter().filter_map(find).filter(|seat| !to.removed.contains(seat)).collect()
+            seats
+                .iter()
+                .filter_map(find)
+                .filter(|seat| !to.blocked.removed.contains(seat))
+                .collect()
         };
-        let Self { terms, blocked, removed, .. } = &mut *matched;
+        let Self { terms, blocked, .. } = &mut *matched;
+        let removed = &mut blocked.removed;
 
         let is_new = !to.attributes.has(RUN);
         if !is_new {
@@ -239,12 +236,12 @@ impl Settings {
         parts: &BTreeSet<Part>,
     ) -> Result<(), Problem> {
         let Call { app, caller, .. } = call;
-        let (user, id) = (caller.user, to.details.event.id);
+        let (user, id) = (caller.user, to.event.id);
         if parts.contains(&Part::SaleStart) {
             if self.spec().sale_start_ms >= to.spec().date_ms {
                 return Err(Problem::invalid("the sale would open after this date has begun"));
             }
-            to.details.event.spec.sale_start_ms = self.spec().sale_start_ms;
+            to.event.spec.sale_start_ms = self.spec().sale_start_ms;
         }
         let has_places = parts.contains(&Part::Channels) || parts.contains(&Part::Blocked);
         let matched =
@@ -275,12 +272,11 @@ impl Copying<'_> {
     }
 
     const fn shift(&self) -> Shift<'_> {
-        Shift { from: &self.from.details.event, to: self.to.spec() }
+        Shift { from: &self.from.event, to: self.to.spec() }
     }
 
     fn period(&self, kind: CodeKind, period: (u64, u64)) -> Result<Option<(u64, u64)>, Problem> {
-        let keeps_dates =
-            self.from.keeps_code_dates && kind.is_announced(&self.from.details.event, period);
+        let keeps_dates = self.from.keeps_code_dates && kind.is_announced(&self.from.event, period);
         self.shift().period(period, keeps_dates, self.now_ms)
     }
 
@@ -320,8 +316,10 @@ impl Copying<'_> {
             Part::Capacities => self.capacities().await?,
             Part::Fees => self.fees().await?,
             Part::Taxes => {
-                let (taxes, additional) = (&from.terms.taxes, &from.price_rules.additional_taxes);
-                if (taxes, additional) != (&to.terms.taxes, &to.price_rules.additional_taxes) {
+                let (taxes, additional) =
+                    (&from.terms.taxes, &from.terms.price_rules.additional_taxes);
+                if (taxes, additional) != (&to.terms.taxes, &to.terms.price_rules.additional_taxes)
+                {
                     let (taxes, additional) = (taxes.clone(), additional.clone());
                     inventory.set_additional_taxes(id, taxes, additional, user, key).await?;
                 }
@@ -366,25 +364,25 @@ impl Copying<'_> {
 
     async fn times(&self) -> Result<(), Problem> {
         let Self { app, id, user, .. } = *self;
-        let (from, to) = (&self.from.details, &self.to.details);
-        let ends_ms = self.shift().with_date(from.event.life.sale_ends_ms)?;
+        let (from, to) = (&self.from.event, &self.to.event);
+        let ends_ms = self.shift().with_date(from.life.sale_ends_ms)?;
         if ends_ms != 0 {
             Box::pin(require_sale_until_deadline(app, id, ends_ms)).await?;
         }
-        let late_sale = Box::pin(late_sales::prepare_end(self.call, &to.event, ends_ms)).await?;
+        let late_sale = Box::pin(late_sales::prepare_end(self.call, to, ends_ms)).await?;
 
-        let times = (from.event.life.doors_before_ms, from.event.life.lasts_ms);
-        if times != (to.event.life.doors_before_ms, to.event.life.lasts_ms) {
+        let times = (from.life.doors_before_ms, from.life.lasts_ms);
+        if times != (to.life.doors_before_ms, to.life.lasts_ms) {
             app.inventory.set_event_times(id, times, user, self.key()).await?;
         }
         let desk_ends_ms = self.shift().with_date(from.desk_ends_ms)?;
         if desk_ends_ms != to.desk_ends_ms {
             app.inventory.set_desk_sale_end(id, desk_ends_ms, user, self.key()).await?;
         }
-        if ends_ms != to.event.life.sale_ends_ms {
+        if ends_ms != to.life.sale_ends_ms {
             app.inventory.set_sale_end(id, ends_ms, user, self.key()).await?;
         }
-        Ok(late_sales::set_end(self.call, &to.event, late_sale, ends_ms).await?)
+        Ok(late_sales::set_end(self.call, to, late_sale, ends_ms).await?)
     }
 
     async fn capacities(&self) -> Result<(), Problem> {
@@ -409,8 +407,8 @@ impl Copying<'_> {
 
     async fn fees(&self) -> Result<(), Problem> {
         let Self { app, from, to, id, user, .. } = *self;
-        let (fees, waived) = (&from.terms.fees, &from.price_rules.waived_fees);
-        if (fees, waived) == (&to.terms.fees, &to.price_rules.waived_fees) {
+        let (fees, waived) = (&from.terms.fees, &from.terms.price_rules.waived_fees);
+        if (fees, waived) == (&to.terms.fees, &to.terms.price_rules.waived_fees) {
             return Ok(());
         }
         let removed = removed_taxed_fee(&to.terms, fees);
@@ -536,7 +534,7 @@ impl Copying<'_> {
 
     async fn blocked(&self) -> Result<(), Problem> {
         let Self { app, from, to, id, user, .. } = *self;
-        if !from.removed.is_empty() && !to.attributes.has(ANNOUNCED_MAP) {
+        if !from.blocked.removed.is_empty() && !to.attributes.has(ANNOUNCED_MAP) {
             // The search index asks for removed seats only if an event has this attribute.
             let patch = Patch::default().set(ANNOUNCED_MAP, to.spec().map);
             app.set_attributes(id, patch, user, self.key()).await?;
@@ -567,7 +565,9 @@ impl Copying<'_> {
     async fn removed_seats(&self) -> Result<(), Problem> {
         let Self { app, from, to, id, user, .. } = *self;
         let map = to.spec().map;
-        for seats in Vec::from_iter(from.removed.iter().copied()).chunks(SEATS_PER_COMMAND_MAX) {
+        for seats in
+            Vec::from_iter(from.blocked.removed.iter().copied()).chunks(SEATS_PER_COMMAND_MAX)
+        {
             let marked = app.inventory.replace_map(id, map, map, seats, user, self.key()).await;
             marked.map_err(|error| Problem::of_event(error, id))?;
         }

@@ -286,7 +286,7 @@ pub async fn choices(
     let renewal = Box::pin(RenewalTerms::read(app, season, lead)).await?;
     let season = &renewal.map_or_else(|| season.clone(), |terms| terms.priced_season());
 
-    let (mut terms, rules) = app.replicas.terms_summary_with_price_rules(first.id).await?.value;
+    let mut terms = app.replicas.terms_summary(first.id).await?.value;
     let full = terms.ticket_types.first().map(|(it, _)| it.name.clone());
     terms
         .ticket_types
@@ -300,5 +300,5 @@ pub async fn choices(
             }
         }
     }
-    Ok(Some(PriceList::of(first, &terms, &rules)))
+    Ok(Some(PriceList::of(first, &terms)))
 }

@@ -188,7 +188,7 @@ impl Season {
 
     /// True if the cluster lets the desk sell a season ticket for a date whose online sale has ended.
     async fn desk_sells(&self, app: &App, date: &Event) -> Result<bool, Error> {
-        let ends_ms = app.inventory.event_details(date.id).await?.value.desk_ends_ms;
+        let ends_ms = app.inventory.event(date.id).await?.value.desk_ends_ms;
         Ok(!(1..=self.now_ms).contains(&ends_ms))
     }
 

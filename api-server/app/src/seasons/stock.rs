@@ -9,7 +9,7 @@ use api_domain::owner::StoredOrder;
 use api_domain::places::PlaceKind;
 use futures_util::future::try_join_all;
 use rowlock_client::seasons::SeasonDate;
-use rowlock_client::terms::{EventTerms, PriceRules};
+use rowlock_client::terms::EventTerms;
 use rowlock_client::types::{Booking, BookingState, Event, EventId, SeatState, Seats};
 use rowlock_client::{Answered, Error};
 use rowlock_facts::attributes::keys;
@@ -337,8 +337,8 @@ async fn prices_of_date(
     date: &Event,
     concession: &str,
 ) -> Result<PriceList, Error> {
-    let (terms, rules) = app.replicas.terms_summary_with_price_rules(date.id).await?.value;
-    Ok(share_prices(season, date, concession, (terms, &rules)))
+    let terms = app.replicas.terms_summary(date.id).await?.value;
+    Ok(share_prices(season, date, concession, terms))
 }
 
 /// Returns the prices of a date's share of the season. A subscriber pays the date's taxes, but neither its fees nor the
@@ -347,11 +347,11 @@ pub fn share_prices(
     season: &Season,
     date: &Event,
     concession: &str,
-    (mut terms, rules): (EventTerms, &PriceRules),
+    mut terms: EventTerms,
 ) -> PriceList {
     terms.fees.clear();
     terms.ticket_types.clear();
     let mut priced = date.clone();
     priced.spec.prices = season.shares_of(date, concession);
-    PriceList::of(&priced, &terms, rules)
+    PriceList::of(&priced, &terms)
 }

@@ -191,7 +191,7 @@ pub async fn unblock_seats(
     let Call { app, caller, request } = call;
     let mut seats = seats.to_vec();
     if !includes_removed && !seats.is_empty() {
-        let Answered { value: (_, removed), at } = blocked(app, event).await?;
+        let Answered { value: Blocked { removed, .. }, at } = blocked(app, event).await?;
         seats.retain(|seat| !removed.contains(seat));
         if seats.is_empty() {
             return Ok(at);
@@ -215,9 +215,6 @@ pub async fn block_places(
     position_of(event, changed.await)
 }
 
-pub async fn blocked(
-    app: &App,
-    event: EventId,
-) -> Result<Answered<(Blocked, BTreeSet<u32>)>, Problem> {
-    app.inventory.blocked_with_removed(event).await.map_err(|error| Problem::of_event(error, event))
+pub async fn blocked(app: &App, event: EventId) -> Result<Answered<Blocked>, Problem> {
+    app.inventory.blocked(event).await.map_err(|error| Problem::of_event(error, event))
 }

@@ -5,7 +5,7 @@ use api_base::ticket_days::remove_expired_types;
 use api_base::time;
 use rowlock_client::Answered;
 use rowlock_client::buyers::BuyerRules;
-use rowlock_client::terms::{EventTerms, PriceRules};
+use rowlock_client::terms::EventTerms;
 use rowlock_client::types::EventId;
 
 use crate::access::max_age::Reads;
@@ -13,7 +13,7 @@ use crate::app::App;
 use crate::events::managed::ManagedEvent;
 use crate::identity::caller::Caller;
 
-type Terms = Answered<(EventTerms, PriceRules)>;
+type Terms = Answered<EventTerms>;
 
 /// Returns all terms, with at most `limit` of the access codes that follow the first `after`.
 pub async fn all(
@@ -22,7 +22,7 @@ pub async fn all(
     after: u32,
     limit: u32,
 ) -> Result<(Terms, BuyerRules), Problem> {
-    let terms = app.inventory.terms_with_price_rules(event, after, limit).await?;
+    let terms = app.inventory.terms(event, after, limit).await?;
     Ok((terms, app.inventory.buyer_rules(event).await?))
 }
 
@@ -34,9 +34,8 @@ pub async fn on_sale(
     let id = reads.event;
     let event = reads.visible_event(caller).await?.value;
     let layout = reads.app.layout_of(&event).await?;
-    let mut found =
-        reads.read(|client| async move { client.terms_summary_with_price_rules(id).await }).await?;
-    remove_expired_types(&mut found.value.0, time::now(found.at).ms());
+    let mut found = reads.read(|client| async move { client.terms_summary(id).await }).await?;
+    remove_expired_types(&mut found.value, time::now(found.at).ms());
     Ok((ManagedEvent { event, layout }, found))
 }
 

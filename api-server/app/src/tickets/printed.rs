@@ -16,7 +16,7 @@ use api_domain::movements::movements;
 use api_domain::places::{BookedPlace, PlaceKind};
 use api_domain::ticket::Ticket;
 use api_payments::test_mode::is_test_payment;
-use rowlock_client::terms::{EventTerms, PriceRules, TicketType};
+use rowlock_client::terms::{EventTerms, TicketType};
 use rowlock_client::types::{Booking, Event, EventState};
 use tokio::time::timeout;
 
@@ -54,7 +54,7 @@ pub struct Printer {
     pub days: DaysByType,
     pub ticket_types: Vec<TicketType>,
     /// The event's terms, if the booking has ticket types. Its bill then needs no second read of them.
-    pub terms: Option<Box<(EventTerms, PriceRules)>>,
+    pub terms: Option<Box<EventTerms>>,
     /// The venue's street address on one line, or empty.
     pub street: String,
     pub seller: Option<Seller>,
@@ -74,9 +74,9 @@ impl Printer {
         let mut terms = None;
         let (mut days, mut ticket_types) = (DaysByType::default(), Vec::new());
         if has_ticket_types(&booking) {
-            let found = app.inventory.terms_summary_with_price_rules(booking.event).await?.value;
-            days = DaysByType::from_terms(&found.0, &booking);
-            ticket_types = found.0.ticket_types.iter().map(|(it, _)| it.clone()).collect();
+            let found = app.inventory.terms_summary(booking.event).await?.value;
+            days = DaysByType::from_terms(&found, &booking);
+            ticket_types = found.ticket_types.iter().map(|(it, _)| it.clone()).collect();
             terms = Some(Box::new(found));
         }
 

@@ -27,7 +27,7 @@ use api_search::Availability;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use rowlock_client::Answered;
-use rowlock_client::life::{EventDetails, PendingCancellation};
+use rowlock_client::life::PendingCancellation;
 use rowlock_client::types::{Event, EventId, EventState};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -223,8 +223,7 @@ impl EventView {
     }
 
     fn for_manager(app: &App, plan: OwnPlan, found: Answered<ManagerDetails>) -> Self {
-        let EventDetails { event, cancellation, desk_ends_ms, can_reopen, .. } =
-            &found.value.details;
+        let event @ Event { cancellation, desk_ends_ms, can_reopen, .. } = &found.value.event;
         let now_ms = time::now(found.at).ms();
         Self {
             desk_sale_end_date: (*desk_ends_ms != 0).then(|| time::rfc3339(*desk_ends_ms)),
@@ -358,7 +357,7 @@ pub(crate) async fn response_with_warnings(
     warnings: Vec<MovedEnd>,
 ) -> Result<Response, Problem> {
     let found = details::reload(app, id).await.map_err(Problem::after_side_effect)?;
-    let plan = Box::pin(own_plans::of(app, &found.value.details.event)).await;
+    let plan = Box::pin(own_plans::of(app, &found.value.event)).await;
     Ok(reply::json_at(
         status,
         found.at,

@@ -148,7 +148,7 @@ pub(crate) struct RevenueView {
 }
 
 impl RevenueView {
-    fn of(event: &Event, (sums, imported): &(EventMoney, u64)) -> Self {
+    fn of(event: &Event, sums: &EventMoney) -> Self {
         let amount = |minor| Amount::new(minor, &event.spec.currency);
         Self {
             event_id: event.id.to_string(),
@@ -157,7 +157,7 @@ impl RevenueView {
             cash: amount(sums.cash),
             card: amount(sums.card),
             invoice: amount(sums.invoice),
-            imported: (*imported != 0).then(|| amount(*imported)),
+            imported: (sums.imported != 0).then(|| amount(sums.imported)),
             refunded: amount(sums.refunded),
             owed: amount(sums.owed),
             charged_back: amount(sums.charged_back),

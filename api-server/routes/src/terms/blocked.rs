@@ -158,7 +158,8 @@ pub(crate) async fn list(
 ) -> Result<Response, Problem> {
     let event = event.id;
     let found = allocation::blocked(&app, event).await?;
-    let (blocked, removed) = found.value;
+    let blocked = found.value;
+    let removed = &blocked.removed;
 
     let mut seats = Vec::new();
     for BlockedSeats { reason, seats: with_reason } in blocked.seats {

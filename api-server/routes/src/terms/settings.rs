@@ -185,7 +185,7 @@ pub(crate) async fn get(
     let after: u32 = query.cursor()?.unwrap_or(0);
     let (found, buyer_rules) = reading::all(&app, managed.event.id, after, limit).await?;
     let taxes = TaxView::list(Taxes::of(&found.value), &managed);
-    let (terms, price_rules) = found.value;
+    let terms = found.value;
     let currency = &managed.event.spec.currency;
     let promotions = terms.promotions.iter();
     let channels = terms.channels.iter();
@@ -193,7 +193,7 @@ pub(crate) async fn get(
     let mut view = TermsView {
         event_id: managed.event.id.to_string(),
         limits: LimitsView::of(terms.limits, buyer_rules),
-        fees: FeeView::list(&terms.fees, &price_rules.waived_fees, &managed),
+        fees: FeeView::list(&terms.fees, &terms.price_rules.waived_fees, &managed),
         taxes,
         ticket_types: TicketTypeView::list_of_terms(&terms, &managed),
         capacities: CapacityView::list_of_terms(&terms, &managed.event.spec.time_zone),

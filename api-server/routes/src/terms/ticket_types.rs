@@ -252,10 +252,10 @@ pub(crate) async fn prices(
     let reads = MaxAge::default_for(caller.is_some()).reads(&app, id);
     let (managed, found) = reading::on_sale(&reads, caller.as_ref()).await?;
     let taxes = TaxView::list(Taxes::of(&found.value), &managed);
-    let (terms, price_rules) = found.value;
+    let terms = found.value;
     let spec = &managed.event.spec;
     let cash_step = cash_step(spec.currency.as_bytes(), &spec.time_zone);
-    let list = PriceList::of(&managed.event, &terms, &price_rules);
+    let list = PriceList::of(&managed.event, &terms);
     let sellable = sellable::categories(&app, &managed.event).await;
     let full_prices = |name: &str| {
         let all: Vec<u64> = (0..spec.prices.len()).map(|at| list.full_of(at, name)).collect();
@@ -278,7 +278,7 @@ pub(crate) async fn prices(
         full_prices: full_prices(""),
         full_price_range: PriceRange::between(range, &spec.currency),
         ticket_types,
-        fees: FeeView::list(&terms.fees, &price_rules.waived_fees, &managed),
+        fees: FeeView::list(&terms.fees, &terms.price_rules.waived_fees, &managed),
         taxes,
         cash_step: (cash_step > 1).then(|| Amount::new(cash_step, &spec.currency)),
     };

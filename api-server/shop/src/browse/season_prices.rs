@@ -115,6 +115,6 @@ async fn of_date(
     let reads = MaxAge::default_for(false).reads(app, date.id);
     let found = read_terms(&reads, date.id).await?;
 
-    let shares = share_prices(season, date, "", (found.value.0.clone(), &found.value.1));
+    let shares = share_prices(season, date, "", found.value.clone());
     Ok((shares, PriceList::on_sale(date, found)))
 }

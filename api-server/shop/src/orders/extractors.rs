@@ -75,7 +75,7 @@ impl BookingForm {
         let found = form_data.visitor.find_order(&incoming.app, id).await?;
         let StoredOrder { booking, ledger, related, .. } =
             access::require_own_order(&incoming.app, found, &caller).await?.value;
-        let event = related.map(|it| Box::new(it.details.event));
+        let event = related.map(|it| Box::new(it.event));
         incoming.resolve_booking(booking.id);
         form_data.request = incoming.request(&caller.subject)?;
         Ok((incoming.app.clone(), Self { booking, ledger, event, caller, form_data }))

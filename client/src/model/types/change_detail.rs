@@ -7,7 +7,7 @@ use crate::model::types::{BookingId, Change, ChangeKind, EventId};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ChangeDetail {
-    /// The grace period of a cancellation began. [`crate::Client::event_with_cancellation`] returns its deadline.
+    /// The grace period of a cancellation began. The event has its deadline.
     #[non_exhaustive]
     CancellationScheduled { event: EventId },
     /// A cancellation was taken back during its grace period.

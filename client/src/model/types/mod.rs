@@ -17,6 +17,7 @@ pub use rowlock_proto::{
     OrganisationId, ReplicaId, RequestKey, SeatId, SeatMapHash, ShardId, Slot, TicketId, UserId,
     VenueId,
 };
+use rowlock_types::lifecycle::PendingCancellation;
 pub use rowlock_types::money::{ChargebackOrder, DirectSale, RefundLine, Tender};
 pub use rowlock_types::terms::RefundPolicy;
 pub use rowlock_types::{
@@ -107,7 +108,8 @@ pub struct EventSpec {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
-#[wire(message = Event, except(cancellation, desk_ends_ms, can_reopen))]
+#[wire(message = Event)]
+#[non_exhaustive]
 pub struct Event {
     #[wire(name = event)]
     pub id: EventId,
@@ -125,6 +127,34 @@ pub struct Event {
     /// allocated, free or not.
     pub kept: Option<u32>,
     pub life: EventLife,
+    /// The cancellation, if it is in its grace period.
+    pub cancellation: Option<PendingCancellation>,
+    /// Time at which the desk stops selling; 0 if that is when the event is over.
+    pub desk_ends_ms: u64,
+    /// True if the sale has ended, and a later end of sale can reopen it.
+    pub can_reopen: bool,
+}
+
+impl Event {
+    /// Returns an event without places or history, for tests and benchmarks that have no cluster.
+    #[doc(hidden)]
+    pub fn new(id: EventId, spec: EventSpec, state: EventState) -> Self {
+        Self {
+            id,
+            spec,
+            state,
+            counts: SeatCounts::default(),
+            event_no: 0,
+            created_ms: 0,
+            revision: 0,
+            areas: Vec::new(),
+            kept: None,
+            life: EventLife::default(),
+            cancellation: None,
+            desk_ends_ms: 0,
+            can_reopen: false,
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -216,6 +246,7 @@ fn booking_extras(booking: rowlock_proto::v1::Booking) -> Result<BookingExtras, 
     except(desk, access, purchase, pending_change),
     except(ledger),
     except(payment_deadline_ms, attempt, intent, confirmed_ms, decline_reason))]
+#[non_exhaustive]
 pub struct BookingExtras {
     /// Places in areas without seats.
     pub areas: Vec<AreaLine>,
@@ -404,6 +435,7 @@ pub struct Change {
 
 #[derive(Clone, Debug, PartialEq, Eq, FromWire)]
 #[wire(oneof = change::Kind)]
+#[non_exhaustive]
 pub enum ChangeKind {
     EventChanged {
         event: EventId,

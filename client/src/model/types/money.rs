@@ -42,7 +42,7 @@ pub struct BookingMoney {
 
 /// The sums of an event, in minor units of its currency.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromWire)]
-#[wire(message = EventMoney, except(imported))]
+#[wire(message = EventMoney)]
 #[non_exhaustive]
 pub struct EventMoney {
     /// Sum charged through payment providers.
@@ -50,6 +50,8 @@ pub struct EventMoney {
     pub cash: u64,
     pub card: u64,
     pub invoice: u64,
+    /// Sum that another system took for the imported orders.
+    pub imported: u64,
     /// Refunds that were decided, paid or not.
     pub refunded: u64,
     /// Refunds that are not paid yet.

@@ -60,7 +60,7 @@ impl Client {
             let detail = "the event is cancelled or archived, and takes no orders";
             return Err(refused(ErrorCode::EventStateConflict, detail));
         }
-        if self.event_details(event).await?.value.cancellation.is_some() {
+        if seats.event.cancellation.is_some() {
             let detail = "the event is about to be cancelled, and takes no orders";
             return Err(refused(ErrorCode::EventStateConflict, detail));
         }

@@ -276,20 +276,4 @@ impl Client {
         let orders = case!(Found::ImportedOrders(page) => page.orders);
         self.read(event.slot(), Query::FindBarcodes(ask), orders).await
     }
-
-    /// Returns an event's sums of money, and the amount that another system took for its imported orders.
-    pub async fn event_money_with_imports(
-        &self,
-        event: EventId,
-    ) -> Result<Answered<(crate::sales::money::EventMoney, u64)>, Error> {
-        let ask = v1::GetEventMoney { event: event.into_wire() };
-        let sums = |found| match found {
-            Found::EventMoney(sums) => {
-                let imported = sums.imported;
-                Ok((wire::decode(sums)?, imported))
-            }
-            _ => Err(UNEXPECTED),
-        };
-        self.read(event.slot(), Query::GetEventMoney(ask), sums).await
-    }
 }

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use api_routes::search_response_body;
 use api_search::{Identity, Index};
 use rowlock_client::types::{
-    Event, EventId, EventLife, EventSpec, EventState, SeatCounts, SeatMapHash, VenueId,
+    Event, EventId, EventSpec, EventState, SeatCounts, SeatMapHash, VenueId,
 };
 use rowlock_facts::attributes::AttributesOf;
 
@@ -139,18 +139,12 @@ fn event(number: u64) -> Event {
         time_zone: String::new(),
         organisation: None,
     };
-    Event {
-        id: EventId(u128::from(dice.next()) << 64 | u128::from(number)),
-        spec,
-        state: EventState::Published,
-        counts: SeatCounts { total, available, held: 0, sold: total - available, blocked: 0 },
-        event_no: 0,
-        created_ms: 0,
-        revision: 1,
-        areas: Vec::new(),
-        kept: None,
-        life: EventLife::default(),
-    }
+
+    let id = EventId(u128::from(dice.next()) << 64 | u128::from(number));
+    let mut event = Event::new(id, spec, EventState::Published);
+    event.counts = SeatCounts { total, available, held: 0, sold: total - available, blocked: 0 };
+    event.revision = 1;
+    event
 }
 
 fn day(number: u64) -> String {

@@ -18,8 +18,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api_base::problem::Problem;
 use api_base::time;
-use rowlock_client::ledger::Ledger;
-use rowlock_client::types::{Booking, EventId};
+use rowlock_client::buyers::Order as StoredOrder;
+use rowlock_client::types::EventId;
 
 use self::events::EventSummary;
 pub use self::movements::Means;
@@ -143,7 +143,7 @@ impl Tables {
     fn add_booking(
         &mut self,
         event: &EventSummary,
-        (booking, ledger): &(Booking, Ledger),
+        StoredOrder { booking, ledger, .. }: &StoredOrder,
         movements: &[Posting<'_>],
         period: &Period,
     ) {
@@ -192,8 +192,8 @@ pub async fn report(
         let mut after = 0;
         let mut hours = BTreeSet::new();
         loop {
-            let page = app.inventory.bookings_with_ledgers(event.id, after, PAGE_BOOKINGS).await?;
-            for item @ (booking, ledger) in &page.value.items {
+            let page = app.inventory.orders(event.id, after, PAGE_BOOKINGS).await?;
+            for item @ StoredOrder { booking, ledger, .. } in &page.value.items {
                 after = after.max(booking.id.locator().seq());
                 let movements = movements::of(app, booking, ledger).await?;
                 hours.extend(movements.iter().map(|it| it.at_ms - it.at_ms % HOUR_MS));

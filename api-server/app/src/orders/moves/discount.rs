@@ -115,9 +115,9 @@ impl Move<'_> {
 
     /// Returns the prices under the hold's terms. Should those differ after all, the cluster refuses the move's amounts.
     async fn prices_of_hold(&self, coming: &[(u32, u64)]) -> Result<PriceList, Problem> {
-        let found = self.app.inventory.terms_summary_with_price_rules(self.new.event).await?;
-        let (mut terms, rules) = found.value;
-        let prices = PriceList::of(&self.new_event, &terms, &rules);
+        let found = self.app.inventory.terms_summary(self.new.event).await?;
+        let mut terms = found.value;
+        let prices = PriceList::of(&self.new_event, &terms);
 
         // A hold does not say if the desk has waived its fees. If its discount leaves none, the old order is the guide.
         let hold = &self.new.extras;
@@ -127,6 +127,6 @@ impl Move<'_> {
         }
 
         terms.fees.clear();
-        Ok(PriceList::of(&self.new_event, &terms, &rules))
+        Ok(PriceList::of(&self.new_event, &terms))
     }
 }

@@ -36,6 +36,11 @@ fn layout() -> Layout {
 
 /// Returns a booking of two seats at 30.00 and three standing places at 18.50.
 fn booking(discount: u64, fees: u64) -> Booking {
+    let mut extras = BookingExtras::default();
+    extras.areas = vec![AreaLine { area: 0, count: 3, price: 1_850 }];
+    (extras.discount, extras.fees) = (discount, fees);
+    extras.promotion = if discount == 0 { String::new() } else { "SPRING".to_owned() };
+
     Booking {
         id: BookingId(1),
         event: EventId(7),
@@ -52,13 +57,7 @@ fn booking(discount: u64, fees: u64) -> Booking {
         intent: String::new(),
         confirmed_ms: 0,
         decline_reason: String::new(),
-        extras: BookingExtras {
-            areas: vec![AreaLine { area: 0, count: 3, price: 1_850 }],
-            discount,
-            fees,
-            promotion: if discount == 0 { String::new() } else { "SPRING".to_owned() },
-            ..BookingExtras::default()
-        },
+        extras,
     }
 }
 

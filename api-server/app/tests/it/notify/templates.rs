@@ -16,8 +16,8 @@ use rowlock_api_server_app::notify::trigger::{PassedOver, Reschedule, Trigger};
 use rowlock_api_server_app::tickets::printed::Printer;
 use rowlock_client::ledger::Ledger;
 use rowlock_client::types::{
-    Booking, BookingExtras, BookingId, BookingState, Event, EventId, EventLife, EventSpec,
-    EventState, Refund, SeatCounts, SeatMapHash, Ticket, UserId, VenueId,
+    Booking, BookingExtras, BookingId, BookingState, Event, EventId, EventSpec, EventState, Refund,
+    SeatMapHash, Ticket, UserId, VenueId,
 };
 use rowlock_proto::seat_map::{Category, Row, Seat, SeatMap, Section, Shape};
 
@@ -63,18 +63,7 @@ fn event(state: EventState) -> Event {
         time_zone: String::new(),
         organisation: None,
     };
-    Event {
-        id: EventId(7),
-        spec,
-        state,
-        counts: SeatCounts::default(),
-        event_no: 1,
-        created_ms: 0,
-        revision: 0,
-        areas: Vec::new(),
-        kept: None,
-        life: EventLife::default(),
-    }
+    Event::new(EventId(7), spec, state)
 }
 
 /// Returns Ann's booking of two seats; the second ticket is Bob's.
@@ -87,6 +76,9 @@ fn booking(state: BookingState) -> Booking {
         taxes: Vec::new(),
     };
     let passed = Ticket { place: 1, holder: Some(BOB), version: 1, redeemed: None };
+    let mut extras = BookingExtras::default();
+    (extras.refunds, extras.tickets) = (vec![refund], vec![passed]);
+
     Booking {
         id: BookingId(5),
         event: EventId(7),
@@ -103,11 +95,7 @@ fn booking(state: BookingState) -> Booking {
         intent: "pi_1".to_owned(),
         confirmed_ms: 1,
         decline_reason: String::new(),
-        extras: BookingExtras {
-            refunds: vec![refund],
-            tickets: vec![passed],
-            ..BookingExtras::default()
-        },
+        extras,
     }
 }
 

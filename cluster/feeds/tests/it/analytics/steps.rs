@@ -18,6 +18,9 @@ fn change(revision: u64, kind: ChangeKind) -> Change {
 
 /// A booking that has one seat for 70, and these places in areas.
 fn booking(areas: Vec<AreaLine>) -> Booking {
+    let mut extras = BookingExtras::default();
+    extras.areas = areas;
+
     Booking {
         id: ID,
         event: EVENT,
@@ -34,7 +37,7 @@ fn booking(areas: Vec<AreaLine>) -> Booking {
         intent: String::new(),
         confirmed_ms: 1,
         decline_reason: String::new(),
-        extras: BookingExtras { areas, ..BookingExtras::default() },
+        extras,
     }
 }
 

@@ -154,6 +154,7 @@ impl Backlog {
 }
 
 impl Reconciler {
+    #[deny(clippy::wildcard_enum_match_arm, reason = "a new kind of change must be decided here")]
     pub(super) fn observe(&self, change: &Change) {
         match &change.kind {
             // The new places of an exchange are paid for, but a refund of the old ones may still be owed.
@@ -217,6 +218,7 @@ impl Reconciler {
             | ChangeKind::ScanConflict { .. }
             | ChangeKind::Consumer { .. }
             | ChangeKind::Other => {}
+            _ => {}
         }
     }
 
