@@ -140,11 +140,6 @@ impl Server {
         Self::over(self.cluster.clone(), Arc::clone(&self.app.provider))
     }
 
-    /// A server of a cluster at version 1, for making old stored data. It has not passed the version gate.
-    pub(crate) fn at_version_1() -> Self {
-        Self::resumed(Cluster::at_version(ClusterVersion::V1), "")
-    }
-
     /// A server that pays through a fake Stripe. With `apart`, it authorises and captures in two steps.
     pub(crate) async fn with_stripe(apart: bool) -> (Psp, Self) {
         let psp = Psp::start().await.unwrap();

@@ -173,27 +173,3 @@ async fn p10_new_and_dead_nodes_get_and_lose_their_replicas_without_a_command() 
     await_replicas(&cluster, &json!([1, 1, 1, 2, 1]));
     eventually(|| shown("verify", &cluster), |verified| verified["ok"] == true);
 }
-
-#[test]
-fn cluster_of_version_1_stores_no_zones_and_rebuilds_nothing_until_it_is_raised() {
-    require_servers();
-    let dir = tempfile::tempdir().unwrap();
-    let flags = "--initial-cluster-version 1 --replicas 1 --rebuild-after-seconds 1";
-    let founders = Founders { dir: dir.path(), port: ports::reserve(2), nodes: 2, flags };
-    let cluster = founders.rowctl();
-    let (_first, second) = (founders.start(1, "a"), founders.start(2, ""));
-    await_replicas(&cluster, &json!([1, 1]));
-    assert_eq!(each(&shown("node list", &cluster), "zone"), json!(["a", null]));
-    drop(second);
-    logged(&dir.path().join("node-1.log"), &["can't be rebuilt", "not finalised"]);
-    let record = dir.path().join("node-1/cluster.record");
-    assert!(!record.exists());
-
-    let second = founders.start(2, "b");
-    eventually(
-        || cluster.run("upgrade finalize --minimum"),
-        |it| it.is_success() && record.exists(),
-    );
-    drop(second);
-    assert_eq!(each(&shown("node list", &cluster), "zone"), json!(["a", "b"]));
-}

@@ -129,6 +129,8 @@ fn old_cluster_versions_are_named_only_where_stored_data_needs_them() {
         "raft-store/src/snapshot/receive.rs",
         "cluster/backup/src/lib.rs",
         "cluster/backup/src/api_files/rehearsal.rs",
+        // The raise to the minimum, which migrates the desks' ends of sale.
+        "cluster/admin/src/upgrade/minimum.rs",
         // The faults that upgrade an old cluster.
         "real/src/nemesis/upgrade.rs",
         "sim/src/upgrade.rs",

@@ -132,7 +132,7 @@ async fn mark_parts(
     by: Principal,
     key: RequestKey,
 ) -> Result<Answered<Booking>, Error> {
-    let change = purchase.charge_back(order, by, true).map_err(Error::Refused)?;
+    let change = purchase.charge_back(order, by).map_err(Error::Refused)?;
     apply(app, purchase.named().id, change, key).await
 }
 

@@ -25,17 +25,15 @@ impl Purchase {
                 && holders.iter().all(|holder| holder.kept() == 0))
     }
 
-    /// Records those parts of a chargeback that are missing. With `counts_payouts`, it can also take money that the desk
-    /// has paid out.
+    /// Records those parts of a chargeback that are missing. It can also take money that the desk has paid out.
     pub fn charge_back(
         &self,
         order: &ChargebackOrder,
         by: Principal,
-        counts_payouts: bool,
     ) -> Result<PurchaseChange, Refusal> {
         let parts = match self.holders().as_slice() {
             [only] => vec![(only.order.id, order.amount)],
-            holders => missing_parts(holders, order, counts_payouts)?,
+            holders => missing_parts(holders, order)?,
         };
 
         let step = |(booking, amount)| {
@@ -126,10 +124,10 @@ impl Holder<'_> {
         booking.extras.charged.saturating_sub(paid_back.chain(carried_on).sum())
     }
 
-    fn room(&self, counts_payouts: bool) -> Room {
+    fn room(&self) -> Room {
         let kept = self.kept();
         let at_provider = self.share().saturating_sub(self.charged_back());
-        let has_payouts = counts_payouts && !self.order.ledger.payouts.is_empty();
+        let has_payouts = !self.order.ledger.payouts.is_empty();
 
         Room {
             booking: self.order.id,
@@ -151,14 +149,13 @@ struct Room {
 fn missing_parts(
     holders: &[Holder<'_>],
     order: &ChargebackOrder,
-    counts_payouts: bool,
 ) -> Result<Vec<(BookingId, u64)>, Refusal> {
     let known: Vec<_> = holders.iter().filter_map(|holder| holder.part(&order.reference)).collect();
     let recorded: u64 = known.iter().map(|part| part.order.amount).sum();
     let rest = order.amount.saturating_sub(recorded);
 
     let open = holders.iter().filter(|holder| holder.part(&order.reference).is_none());
-    let rooms: Vec<_> = open.map(|holder| holder.room(counts_payouts)).collect();
+    let rooms: Vec<_> = open.map(|holder| holder.room()).collect();
 
     let kept: u64 = holders.iter().map(Holder::kept).sum();
     let kept = kept.saturating_sub(holders.iter().map(Holder::kept_by_others).sum());

@@ -70,7 +70,7 @@ impl Purchase {
 
         let amount = standing(parts) + missing;
         let whole = ChargebackOrder { amount, ..parts.first()?.order.clone() };
-        self.charge_back(&whole, CLUSTER.into(), false).is_ok().then_some(whole)
+        self.charge_back(&whole, CLUSTER.into()).is_ok().then_some(whole)
     }
 
     /// Returns the chargebacks of a dispute by their numbers.

@@ -67,7 +67,7 @@ impl Cart {
             let fits = (hold.state == BookingState::Held
                 || (hold.state == BookingState::Paying && hold.intent.is_empty()))
                 && owner.order.is_some() == caller.order.is_some();
-            if fits && checkout::can_combine(app, hold).await {
+            if fits {
                 cart.0.push(date);
             }
         }

@@ -59,12 +59,10 @@ async fn guests_downloads_read_order_event_and_attributes_with_one_query() {
     server.stop_indexer();
     // This fills the caches.
     http!(server, bearer(token) GET "/bookings/{held}/download" => 200);
-    for (is_earlier_release, expected) in [(false, 1), (true, 3)] {
-        faults.ignores_with_event.store(is_earlier_release, Ordering::SeqCst);
-        faults.orders_read.store(0, Ordering::SeqCst);
-        http!(server, bearer(token) GET "/bookings/{held}/download" => 200);
-        assert_eq!(faults.orders_read.load(Ordering::SeqCst), expected);
-    }
+
+    faults.orders_read.store(0, Ordering::SeqCst);
+    http!(server, bearer(token) GET "/bookings/{held}/download" => 200);
+    assert_eq!(faults.orders_read.load(Ordering::SeqCst), 1);
 }
 
 #[tokio::test]

@@ -193,14 +193,3 @@ async fn emails_and_tickets_are_in_the_language_of_the_purchase() {
     check!(theatre.pay(&held, "pm_card_visa", "fr").await => success);
     theatre.email(ANN, "Your tickets: Tosca").await;
 }
-
-#[tokio::test]
-async fn nodes_that_read_an_order_without_its_event_keep_the_language_of_the_purchase() {
-    let theatre = Theatre::new("Tosca").await;
-    theatre.server.cluster.faults.ignores_with_event.store(true, Ordering::SeqCst);
-    let paid =
-        check!(theatre.pay(&theatre.hold(&[1]).await, "pm_card_visa", "de").await => success);
-    theatre.email(ANN, "Ihre Tickets: Tosca").await;
-    let download = http!(theatre.server, "ann" GET "/bookings/{paid}/download" => success).text;
-    check!(pdf::text(&download) => has "Reihe A · Platz 2");
-}

@@ -44,8 +44,6 @@ pub(crate) struct Faults {
     pub(crate) kept_seats_read: AtomicUsize,
     /// The kind of each query and command since [`Self::record_calls`], and true if it is a stale query.
     recorded: Mutex<Option<Vec<(String, bool)>>>,
-    /// While set, a booking is read without its event, as by a node of an earlier release.
-    pub(crate) ignores_with_event: AtomicBool,
     /// Number of further event listings that panic.
     pub(crate) panics: AtomicU64,
     /// While set, everything is unavailable.
@@ -94,7 +92,6 @@ impl Default for Faults {
             scans_begun: AtomicU64::new(0),
             kept_seats_read: AtomicUsize::new(0),
             recorded: Mutex::new(None),
-            ignores_with_event: AtomicBool::new(false),
             panics: AtomicU64::new(0),
             down: AtomicBool::new(false),
             calls_left: AtomicU64::new(u64::MAX),
@@ -306,12 +303,7 @@ impl FaultyTransport {
         }
     }
 
-    async fn forward(&self, mut call: v1::Call) -> Result<v1::Answer, Broken> {
-        if let Some(Body::Query(v1::Query { kind: Some(Query::GetBooking(get)), .. })) =
-            &mut call.body
-        {
-            get.with_event &= !self.cluster.faults.ignores_with_event.load(Ordering::SeqCst);
-        }
+    async fn forward(&self, call: v1::Call) -> Result<v1::Answer, Broken> {
         let Some(body) = &call.body else { return Err(Broken::Unsent) };
         if self.cluster.faults.prevents(body) {
             return Ok(unavailable());

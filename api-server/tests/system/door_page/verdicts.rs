@@ -8,9 +8,11 @@ use std::path::Path;
 use std::process::Command;
 
 use api_testing::order_model::{DoorCase, Theatre};
+use rowlock_proto::version::ClusterVersion;
 use rowlock_testing::slices;
 use serde_json::{Value, json};
 
+use crate::cluster::Cluster;
 use crate::harness::Server;
 use crate::support::multi_day_events::Festival;
 use crate::support::order_model::InProcess;
@@ -161,34 +163,43 @@ async fn offline_door_names_the_chargeback_of_a_season_card() {
 
 #[tokio::test]
 async fn p7_offline_door_agrees_with_the_server_on_season_cards() {
-    let server = &Server::new();
-    let season = Season::of_dates(server, 5).await;
-    let alice = Subscriber::new(&season, &[0]).await;
-    let other = server.event().await;
-    alice.exchange(0, 2).await;
-    alice.send(1).await;
-    alice.refund(2).await;
-    alice.move_to(3, &other, 0).await;
+    let mut reasons = BTreeSet::new();
+    // Stored cards that ended under version 3 have reasons of their own.
+    for version in [ClusterVersion::V3, ClusterVersion::NEWEST] {
+        let server = &Server::of_cluster(&Cluster::at_version(version), |_| {});
+        let season = Season::of_dates(server, 5).await;
+        let alice = Subscriber::new(&season, &[0]).await;
+        let mut cards = vec![alice.card().await];
+        let other = server.event().await;
+        alice.exchange(0, 2).await;
+        alice.send(1).await;
 
-    let mut cards = vec![alice.card().await];
-    let mut cases = Vec::new();
-    for is_lost in [false, true] {
-        if is_lost {
-            cards.extend(alice.report_loss(4).await);
+        if version < ClusterVersion::MINIMUM {
+            server.cluster.renew_first_code(alice.booking(4)).await;
+            server.cluster.finalize().await;
         }
-        for event in season.events.iter().chain([&other]) {
-            for card in &cards {
-                let list = http!(server, "organiser" GET "/events/{event}/door-list").json;
-                let answer = alice.scan_at(card, event).await;
-                let (shown, now_ms) = (json!({"code": card}), server.cluster.clock_ms());
-                cases.push(DoorCase::new(event, list, now_ms, shown, &answer));
+        alice.refund(2).await;
+        alice.move_to(3, &other, 0).await;
+
+        let mut cases = Vec::new();
+        for is_lost in [false, true] {
+            if is_lost {
+                cards.extend(alice.report_loss(4).await);
+            }
+            for event in season.events.iter().chain([&other]) {
+                for card in &cards {
+                    let list = http!(server, "organiser" GET "/events/{event}/door-list").json;
+                    let answer = alice.scan_at(card, event).await;
+                    let (shown, now_ms) = (json!({"code": card}), server.cluster.clock_ms());
+                    cases.push(DoorCase::new(event, list, now_ms, shown, &answer));
+                }
             }
         }
+
+        reasons.extend(cases.iter().map(|case| case.card_reason.clone()));
+        check_page_agrees(server, &cases).await;
     }
 
-    let reasons: BTreeSet<_> = cases.iter().map(|case| case.card_reason.clone()).collect();
-    check_page_agrees(server, &cases).await;
-
-    let all = ["", "MOVED", "REFUNDED", "REPLACED", "TRANSFERRED"];
+    let all = ["", "ENDED", "EXCHANGED", "MOVED", "REFUNDED", "REPLACED", "TRANSFERRED"];
     assert_eq!(Vec::from_iter(reasons), all);
 }

@@ -14,14 +14,12 @@ use crate::support::http_client;
 use crate::support::shop::{Shop, buy_two, text};
 
 /// A query may have no result if it contains one of these texts.
-const MAY_BE_ABSENT: [&str; 5] = [
+const MAY_BE_ABSENT: [&str; 4] = [
     // The example has no rate limit store.
     "rowlock_rate_limit_store_",
     // The example has no message broker.
     "rowlock_dead_letters_total",
     "rowlock_missed_changes_total",
-    // The alert `RefundFailed` notices that this series appears.
-    r#"outcome="refund_failed""#,
     // A route has a series only for the statuses that it has answered with.
     r#"status=~"5..""#,
 ];
