@@ -35,11 +35,6 @@ def rfc3339(unix: float) -> str:
     return datetime.datetime.fromtimestamp(unix, datetime.UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
-def later_than(earlier: str) -> Callable[[str], bool]:
-    """The API leaves out trailing zeros of a fraction, so its times don't sort as text."""
-    return lambda it: datetime.datetime.fromisoformat(it) > datetime.datetime.fromisoformat(earlier)
-
-
 def read_until(is_expected: Callable[[T], object], read: Callable[[], T], deadline: float) -> T:
     """Returns the first result that is expected, or the last one before a time of the monotonic clock."""
     while not is_expected(result := read()) and time.monotonic() < deadline:

@@ -26,11 +26,8 @@ FRESH_SEEDS = range(1_000_000, 1_000_000_000_000)
 FIVE_NODES_EVERY = 5
 MATRIX_SLICES = 8
 # Other parts run these groups of .ci/checks/table.toml, on optimised programs. `newest-release` is not
-# among them: it also compares the libraries, the chart and the golden files, which change without the programs.
-GROUPS_OF_OTHER_PARTS = [
-    *["purchases", "all-releases", "rehearsal"],
-    *["recorded-requests", "recorded-restores", "recorded-purchases"],
-]
+# among them: it also compares the golden files, which change without the programs.
+GROUPS_OF_OTHER_PARTS = ["purchases", "all-releases", "rehearsal", "recorded-restores", "recorded-purchases"]
 BENCH_PARTS = [
     *["purchase", "peak", "refunds", "local", "delayed", "rate"],
     *["memory", "feeds", "millions", "extras", "reports"],
@@ -121,9 +118,14 @@ def fault_pieces() -> list[Piece]:
     return [*pieces, Piece("all-kinds", long_faults, judge, partial(fresh_seed_of_run, len(pieces) + 1))]
 
 
-def upgrade(job: Job) -> list[Command]:
+def upgrade(version: int, job: Job) -> list[Command]:
     options = ["--minutes", minimums.UPGRADE_MINUTES, "--old-programs", job.site.previous_release]
-    return suite(job, "run", "--only", "rolling-upgrade", *options)
+    return suite(job, "run", "--only", "rolling-upgrade", "--upgrade-from", version, *options)
+
+
+def upgrade_pieces() -> list[Piece]:
+    """The previous release may run at the minimum cluster version, or not have been finalised yet."""
+    return [Piece(f"from-{version}", partial(upgrade, version), verdicts.upgrade, fresh_seed) for version in (4, 3)]
 
 
 def simulation(job: Job) -> list[Command]:
@@ -245,12 +247,12 @@ PARTS = [
         compat_pieces(),
         [needs.tool("buf")],
         subject=Subject.PROGRAMS,
-        checker=["scripts/system/compat", "scripts/libraries/names.py", *HARNESS],
+        checker=["scripts/system/compat", *HARNESS],
     ),
     Part(
         "upgrade",
         "the rolling upgrade from the previous release, with a rollback",
-        [Piece(WHOLE, upgrade, verdicts.upgrade, fresh_seed)],
+        upgrade_pieces(),
         builds=[needs.SUITE, needs.PREVIOUS_RELEASE],
         subject=Subject.PROGRAMS,
         checker=[PREVIOUS, *SUITE],

@@ -11,7 +11,7 @@ from harness.errors import Failure
 from release.package import Package
 
 # These would change what a server does, or which cases a test runs. ROWLOCK_TOOLS only says where the tools are.
-IGNORED_VARIABLES = re.compile(r"ROWLOCK_(?!TOOLS$).*|ROCKSDB_.*|RUST_LOG|CELLS|SLICE|STRICT|UPDATE")
+IGNORED_VARIABLES = re.compile(r"ROWLOCK_(?!TOOLS$).*|ROCKSDB_.*|RUST_LOG|CELLS|SLICE|UPDATE")
 
 
 @dataclass(frozen=True)

@@ -68,10 +68,10 @@ class Parts(unittest.TestCase):
         for name in parts.GROUPS_OF_OTHER_PARTS:
             self.assertIn(f"[groups.{name}]", source(".ci/checks/table.toml"))
 
-    def test_any_change_of_a_library_or_the_chart_is_compared_with_the_newest_release(self):
+    def test_any_change_of_a_golden_file_is_compared_with_the_newest_release(self):
         (command,) = commands_of(BY_NAME["checks"])
         self.assertNotIn("newest-release", str(command))
-        self.assertIn("deploy/helm/rowlock/values.yaml", sources.files(ROOT, BY_NAME["checks"].checker))
+        self.assertIn("raft-store/core/tests/goldens/v1.txt", sources.files(ROOT, BY_NAME["checks"].checker))
 
     def test_each_checker_has_its_own_script(self):
         for part, script in [
@@ -79,7 +79,6 @@ class Parts(unittest.TestCase):
             ("cargo-install", "scripts/release/ticket.py"),
             ("compat", "scripts/system/compat/check"),
             ("machines", "scripts/system/machines/check"),
-            ("compat", "scripts/libraries/names.py"),
             ("machines", ".ci/servers/s3-server"),
             ("faults", "jepsen-style-tests/src/main.rs"),
             ("matrix", "api-server/tests/purchases/main.rs"),

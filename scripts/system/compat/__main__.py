@@ -1,4 +1,4 @@
-"""The command lines of `check`, `record` and `rehearse` in `scripts/system/compat`."""
+"""The command lines of `check`, `record`, `record-baseline` and `rehearse` in `scripts/system/compat`."""
 
 import argparse
 import os
@@ -13,14 +13,14 @@ from harness import slices
 from harness.errors import Failure
 from harness.programs import Programs
 
-from compat import exceptions, recording, records, upgraded
-from compat.checks import first_release, recorded_release
+from compat import baseline, exceptions, recording, records, upgraded
+from compat.checks import parts
 from compat.commands import require_buf
 from compat.report import Report
 
 PACKAGE = Path(__file__).resolve().parent
 # The other parts mostly repeat those of the newest release, and would add minutes with every release.
-PARTS_OF_OLDER_RELEASES = ["sources", "data", "backup"]
+PARTS_OF_OLDER_RELEASES = ["sources", "data", "data-finalised", "backup", "backup-finalised"]
 NEWEST = "newest"
 
 
@@ -39,7 +39,7 @@ def parse_arguments() -> argparse.Namespace:
     check = commands.add_parser(
         "check",
         prog="scripts/system/compat/check",
-        description="Checks that a build opens the data of every release and answers as that release did.",
+        description="Checks that a build opens the data of every release, gives the expected answers, and sells.",
     )
     check.add_argument(
         "releases",
@@ -48,7 +48,7 @@ def parse_arguments() -> argparse.Namespace:
         help=f"a record, or `{NEWEST}`; default: the unit tests, then all releases",
     )
     add_programs_option(check)
-    check.add_argument("--only", action="append", choices=recorded_release.PARTS, help="run this part; repeatable")
+    check.add_argument("--only", action="append", choices=parts.NAMES, help="run this part; repeatable")
     check.add_argument("--full-values", action="store_true", help="print all differences, with complete values")
     record = commands.add_parser(
         "record",
@@ -57,6 +57,13 @@ def parse_arguments() -> argparse.Namespace:
     )
     record.add_argument("release", metavar="RELEASE", help="the release's commit, or OLD-to-NEW for upgraded data")
     record.add_argument("--programs", type=Path, required=True, metavar="DIR", help="the release's own programs")
+    record_baseline = commands.add_parser(
+        "record-baseline",
+        prog="scripts/system/compat/record-baseline",
+        description="Records what 0.3.0 answers for the data of an earlier release, and pins the file.",
+    )
+    record_baseline.add_argument("release", metavar="RELEASE", help="a record of a release before 0.3.0")
+    record_baseline.add_argument("--programs", type=Path, required=True, metavar="DIR", help="the programs of 0.3.0")
     rehearse = commands.add_parser(
         "rehearse",
         prog="scripts/system/compat/rehearse",
@@ -74,38 +81,34 @@ def unit_tests_pass() -> bool:
     return result.wasSuccessful() and result.testsRun > 0
 
 
+def require_recorded(names: list[str], releases: list[str]) -> None:
+    if unknown := [name for name in names if name not in releases]:
+        raise Failure(f"unknown release {unknown[0]}; recorded are {', '.join(releases)}")
+
+
 def plan(releases: list[str], chosen: list[str], only: list[str] | None) -> dict[str, list[str]]:
     """Returns the parts to run, by their release."""
     newest = records.newest_release()
     chosen = [newest if name == NEWEST else name for name in chosen]
-    if unknown := [name for name in chosen if name not in releases]:
-        raise Failure(f"unknown release {unknown[0]}; recorded are {', '.join(releases)}")
+    require_recorded(chosen, releases)
 
     names = list(dict.fromkeys(chosen or releases))
+    possible = [(name, part) for name in names for part in parts.names_for(records.read(records.RELEASES / name))]
+
+    def is_usual(name: str, part: str) -> bool:
+        return bool(chosen) or name == newest or upgraded.SEPARATOR in name or part in PARTS_OF_OLDER_RELEASES
+
     if only:
-        return dict.fromkeys(names, only)
+        selected = [(name, part) for name, part in possible if part in only]
+    else:
+        selected = slices.or_usual(possible, usual=[pair for pair in possible if is_usual(*pair)])
+    if not selected:
+        raise Failure(f"no such part in {', '.join(names)}")
 
-    if given := slices.given():
-        parts: dict[str, list[str]] = {}
-        all_parts = [(name, part) for name in names for part in parts_of(name)]
-        for name, part in given.of(all_parts):
-            parts.setdefault(name, []).append(part)
-        return parts
-
-    def usual_parts(name: str) -> list[str]:
-        runs_all = chosen or name == newest or upgraded.SEPARATOR in name
-        usual = recorded_release.USUAL_PARTS if runs_all else PARTS_OF_OLDER_RELEASES
-        return [part for part in parts_of(name) if part in usual]
-
-    return {name: usual_parts(name) for name in names}
-
-
-def parts_of(release: str) -> list[str]:
-    if release == first_release.NAME:
-        return first_release.PARTS
-    if upgraded.SEPARATOR in release:
-        return list(upgraded.STEPS)
-    return recorded_release.parts_of(records.read_json(records.RELEASES / release / "record.json.xz"))
+    planned: dict[str, list[str]] = {}
+    for name, part in selected:
+        planned.setdefault(name, []).append(part)
+    return planned
 
 
 def check(programs: Programs, chosen: list[str], only: list[str] | None, full_values: bool, scratch: Path) -> None:
@@ -119,20 +122,17 @@ def check(programs: Programs, chosen: list[str], only: list[str] | None, full_va
     reports = [Report(name, entries, full_values) for name in planned]
     failed = []
     for report in reports:
-        run = first_release.check if report.release == first_release.NAME else recorded_release.check
-        run = upgraded.check if upgraded.SEPARATOR in report.release else run
-        parts = planned[report.release]
-        run(programs, records.RELEASES / report.release, scratch / report.release, parts, report)
+        record, names = records.read(records.RELEASES / report.release), planned[report.release]
+        parts.check(programs, record, scratch / report.release, names, report)
 
-        # Only a run of all usual parts can tell that an exception is no longer needed.
-        usual = set(parts_of(report.release)) & set(recorded_release.USUAL_PARTS)
-        if not report.finish(is_complete=usual <= set(parts)):
+        # Only a run of all parts can tell that an exception is no longer needed.
+        if not report.finish(is_complete=names == parts.names_for(record)):
             failed.append(report.release)
     if failed:
         raise Failure(f"this build is not compatible with {', '.join(failed)}; see scripts/system/compat/README.md")
-    names, compared = ", ".join(it.release for it in reports), sum(it.compared for it in reports)
+    checked, compared = ", ".join(planned), sum(it.compared for it in reports)
     scope = f"only {', '.join(only)}; " if only else ""
-    print(f"compat: compatible with {names} ({scope}{compared} comparisons, {time.monotonic() - began:.0f} s)")
+    print(f"compat: compatible with {checked} ({scope}{compared} comparisons, {time.monotonic() - began:.0f} s)")
 
 
 def record(programs: Programs, release: str, seed: int, scratch: Path) -> None:
@@ -144,12 +144,18 @@ def record(programs: Programs, release: str, seed: int, scratch: Path) -> None:
     records.pin(release)
 
 
+def record_baseline(programs: Programs, release: str, scratch: Path) -> None:
+    require_recorded([release], records.verified_releases())
+    baseline.record(programs, records.RELEASES / release, scratch)
+    records.pin(release, files=records.BASELINE)
+
+
 def rehearse(programs: Programs, seed: int, scratch: Path) -> None:
     record, report = scratch / "rehearsal", Report("rehearsal")
     (scratch / "recording").mkdir()
     recording.record(programs, record, seed, scratch / "recording")
 
-    recorded_release.check(programs, record, scratch / "check", recorded_release.PARTS, report)
+    parts.check(programs, records.read(record), scratch / "check", parts.NAMES, report)
     if not report.finish():
         raise Failure("this build does not pass the checks of its own record")
 
@@ -170,6 +176,8 @@ def main() -> int:
             scratch = Path(folder).resolve()
             if arguments.command == "record":
                 record(programs, arguments.release, arguments.seed, scratch)
+            elif arguments.command == "record-baseline":
+                record_baseline(programs, arguments.release, scratch)
             elif arguments.command == "rehearse":
                 rehearse(programs, arguments.seed, scratch)
             else:

@@ -13,9 +13,7 @@ from harness.values import JsonObject
 
 
 @contextlib.contextmanager
-def api_server(
-    playground: Playground, name: str, more_flags: JsonObject, variables: dict[str, str] | None = None
-) -> Iterator[None]:
+def api_server(playground: Playground, name: str, more_flags: JsonObject) -> Iterator[None]:
     """The server listens on the playground's HTTP port. By default it sends neither emails nor webhook messages."""
     folder, ports = playground.folder, playground.ports
     flags = {
@@ -33,7 +31,7 @@ def api_server(
     }
     arguments = [f"--{flag}" if value is True else f"--{flag}={value}" for flag, value in (flags | more_flags).items()]
     log = folder / f"{name}.log"
-    with playground.programs.serving("rowlock-api", *arguments, log=log, variables=variables or {}) as server:
+    with playground.programs.serving("rowlock-api", *arguments, log=log, variables={}) as server:
 
         def is_ready() -> bool:
             if server.poll() is not None:
@@ -48,15 +46,13 @@ def api_server(
 
 
 @contextlib.contextmanager
-def other_server(
-    api: Api, flags: JsonObject, variables: dict[str, str] | None = None, name: str = "other-api"
-) -> Iterator[None]:
+def other_server(api: Api, flags: JsonObject, name: str) -> Iterator[None]:
     """Starts one more API server, which gets the client's requests until the block ends."""
     first = api.playground
     with reserve() as reserved:
         api.playground = replace(first, ports=replace(first.ports, http=reserved.http))
         try:
-            with api_server(api.playground, name, flags, variables):
+            with api_server(api.playground, name, flags):
                 yield
         finally:
             api.playground = first

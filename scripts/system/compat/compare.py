@@ -90,7 +90,7 @@ def gone(old: Iterable[str], new: Iterable[str]) -> Iterator[str]:
 
 
 def is_same_time_on_another_clock(difference: Difference) -> bool:
-    """Tables show the hall's clock where the releases showed UTC. An exception for each would repeat every row."""
+    """Tables show the hall's clock where 0.3.0 showed UTC. An exception for each would repeat every row."""
     old, new = difference.old, difference.new
     if not (isinstance(old, str) and isinstance(new, str) and old.endswith("Z")):
         return False

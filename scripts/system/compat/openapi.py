@@ -6,14 +6,9 @@ from harness.values import JsonObject
 
 from compat.compare import gone
 
-EMPTY_STRING = {"type": "string", "maxLength": 0}
-
 
 def schema_facts(schema: JsonObject, schemas: JsonObject, where: str, inside: tuple[str, ...] = ()) -> Iterator[str]:
     """Yields the fields, types and values that a schema describes, whatever its parts are called."""
-    if schema == EMPTY_STRING:
-        yield f"{where} can be empty"
-        return
     if "$ref" in schema and schema["$ref"] not in inside:
         yield from schema_facts(schemas[schema["$ref"].split("/")[-1]], schemas, where, (*inside, schema["$ref"]))
     for part in schema.get("oneOf", []) + schema.get("anyOf", []) + schema.get("allOf", []):
@@ -29,14 +24,6 @@ def schema_facts(schema: JsonObject, schemas: JsonObject, where: str, inside: tu
         yield from schema_facts(schema["items"], schemas, where + "[]", inside)
 
 
-def is_file(media_type: str, schema: JsonObject, schemas: JsonObject) -> bool:
-    """Releases describe a PDF or a picture as an array of integers. Outside JSON that is a binary string's bytes."""
-    if "$ref" in schema:
-        schema = schemas[schema["$ref"].split("/")[-1]]
-    is_array = schema.get("type") == "array" and schema.get("items", {}).get("type") == "integer"
-    return not media_type.endswith("json") and (is_array or schema.get("format") == "binary")
-
-
 def operation_facts(route: str, operation: JsonObject, schemas: JsonObject) -> Iterator[str]:
     yield from (route, f"{route} is called {operation['operationId']}", f"{route} request")
     for parameter in operation.get("parameters", []):
@@ -44,7 +31,6 @@ def operation_facts(route: str, operation: JsonObject, schemas: JsonObject) -> I
         yield from (where, *schema_facts(parameter.get("schema", {}), schemas, where))
         if parameter.get("required"):
             yield f"{where} is required"
-        # The document of 8b5baa8 says the same with EMPTY_STRING as an alternative schema.
         if parameter.get("allowEmptyValue"):
             yield f"{where} can be empty"
     bodies = {"request": operation.get("requestBody", {})}
@@ -53,11 +39,7 @@ def operation_facts(route: str, operation: JsonObject, schemas: JsonObject) -> I
         yield f"{route} {name}"
         for media_type, content in body.get("content", {}).items():
             yield f"{route} {name} as {media_type}"
-            schema = content.get("schema", {})
-            if is_file(media_type, schema, schemas):
-                yield f"{route} {name} as {media_type} is bytes"
-            else:
-                yield from schema_facts(schema, schemas, f"{route} {name}")
+            yield from schema_facts(content.get("schema", {}), schemas, f"{route} {name}")
 
 
 def facts(document: JsonObject) -> set[str]:

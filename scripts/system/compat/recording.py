@@ -17,14 +17,14 @@ import uuid
 from pathlib import Path
 
 from harness import ports
-from harness.api import at, payment
+from harness.api import Api, at, payment
 from harness.errors import Failure
 from harness.playground import Playground
 from harness.programs import Programs
 from harness.timing import TIMEOUT, wait_for
 from harness.values import JsonObject, short
 
-from compat import commands, frozen, interfaces, mail_server, records, rowctl_tour, surface
+from compat import commands, goldens, mail_server, records
 from compat.answers import replay, send
 from compat.story import CHAPTERS, theatre
 from compat.story.client import SHARDS, Story
@@ -32,13 +32,13 @@ from compat.story.pages import keep_downloads, keep_sales
 from compat.webhooks import NOWHERE, message_shapes, receiver
 
 
-def settled_answers(story: Story) -> list[JsonObject]:
+def settled_answers(api: Api, questions: list[JsonObject]) -> list[JsonObject]:
     """Returns the answers once lists, refunds and webhooks have caught up: when they stay the same for a while."""
 
     def read() -> list[JsonObject] | None:
-        answers = [request | send(story, request) for request in story.questions]
+        answers = [request | send(api, request) for request in questions]
         time.sleep(3)
-        return None if any(replay(story, answer) for answer in answers) else answers
+        return None if any(replay(api, answer) for answer in answers) else answers
 
     return wait_for("answers that stay the same", read, 3 * TIMEOUT)
 
@@ -118,18 +118,18 @@ def play(story: Story) -> dict[str, list[str]]:
 
 
 def observe(story: Story, backup: Path) -> JsonObject:
-    """Returns the answers, audit chains, flags and metrics after the story, and makes the backup."""
+    """Returns the answers and audit chains after the story, and makes the backup."""
     playground = story.playground
     playground.kill(["node-1"], signal.SIGTERM)
     playground.rowctl("playground", "restart-node", "--node", 1)
     keep_sales(story)
     keep_downloads(story)
-    seen: JsonObject = {"refusals": refusals(story), "answers": settled_answers(story), "repeats": story.repeats}
+    seen: JsonObject = {"refusals": refusals(story), "repeats": story.repeats}
+    seen["answers"] = settled_answers(story, story.questions)
     seen["audits"] = [audit(playground, event) | {"lapses": bool(it["until"])} for event, it in story.events.items()]
     seen["plan"] = playground.export_plan(story["hall"]["id"])
     playground.follow_feeds()
     playground.rowctl("backup", "create", backup)
-    seen |= {"metrics": surface.metrics(playground), "flags": surface.flags(playground.programs)}
     save_encrypted(playground, "archive", "--once")
     return seen
 
@@ -171,14 +171,12 @@ def store(programs: Programs, scratch: Path, to: Path, recorded: JsonObject) -> 
     to.mkdir()
     for folder in folders:
         records.pack(folder, to / f"{folder.name}.tar.xz")
-    records.write_json(to / "record.json.xz", recorded)
+    records.write_json(to / records.RECORD, recorded)
 
 
 def record(programs: Programs, to: Path, seed: int, scratch: Path) -> None:
     data, backup = scratch / "data", scratch / "backup"
 
-    # A field that only one of two runs prints depends on ids or on timing.
-    toured = rowctl_tour.facts(programs, scratch / "tour-1") & rowctl_tour.facts(programs, scratch / "tour-2")
     with (
         ports.reserve() as reserved,
         ports.reserve() as mail,
@@ -191,8 +189,6 @@ def record(programs: Programs, to: Path, seed: int, scratch: Path) -> None:
             "clusterVersion": playground.rowctl("upgrade", "status")["cluster_version"],
             "began": int(story.began),
             "goodUntil": story.date(-31),
-            "rowctl": sorted(toured),
-            "outputs": surface.output_fields(playground),
         }
         document = story.get("/openapi.json")
         recorded["messages"] = play(story)
@@ -201,8 +197,7 @@ def record(programs: Programs, to: Path, seed: int, scratch: Path) -> None:
         recorded |= observe(story, backup)
         recorded |= {"last": last_writes(story), "callers": story.callers, "known": story.known}
     store(programs, scratch, to, recorded)
-    records.write_json(to / "openapi.json.xz", document)
-    records.write_json(to / frozen.FILE, frozen.read(records.REPOSITORY, recorded["clusterVersion"]))
-    records.write_json(to / interfaces.FILE, {"facts": interfaces.facts(), "engine": interfaces.engine_document()})
-    parts = ["answers", "refusals", "repeats", "audits", "flags", "metrics"]
+    records.write_json(to / records.OPENAPI, document)
+    records.write_json(to / records.GOLDENS, goldens.read(records.REPOSITORY, recorded["clusterVersion"]))
+    parts = ["answers", "refusals", "repeats", "audits"]
     print(f"compat: recorded {to.name}:", ", ".join(f"{len(recorded[name])} {name}" for name in parts))

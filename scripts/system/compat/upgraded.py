@@ -1,4 +1,4 @@
-"""Records and checks data that one release stored, and a later one has finalised and written to.
+"""Records data that one release stored, and a later one has finalised and written to.
 
 Most clusters have such data: records of several formats side by side, and a log archive in which the cluster version
 rises. A record of a single release has neither.
@@ -6,7 +6,7 @@ rises. A record of a single release has neither.
 The answers are those of the later release. Only answers that never expire are kept.
 """
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Iterable
 from pathlib import Path
 
 from harness import ports
@@ -17,12 +17,10 @@ from harness.values import JsonObject
 
 from compat import recording, records
 from compat.answers import label
-from compat.checks import format_3, reads, writes
+from compat.checks import format_3, writes
 from compat.checks.purchases import steps as purchases
-from compat.checks.recorded_release import check_part
 from compat.checks.session import Session
-from compat.checks.steps import Step, replicas_agree, upgrade_is_finalised
-from compat.compare import Finding, expect
+from compat.checks.steps import Step, upgrade_is_finalised
 from compat.report import Report
 from compat.story.client import Story
 from compat.story.pages import keep_event
@@ -43,33 +41,6 @@ WRITES_AFTER_FINALISING: list[Step] = [
     purchases.as_step(purchases.recorded_chargeback),
     purchases.as_step(purchases.partly_moved_order),
 ]
-
-
-def new_ticket_is_sold(session: Session) -> Iterator[Finding]:
-    sale = session.buy(session.known["gala"], "anna", 1)
-    yield from expect("a new order", sale["status"], "CONFIRMED")
-
-
-CHECKS: list[Step] = [
-    reads.answers_are_the_same,
-    upgrade_is_finalised,
-    writes.old_codes_admit_once,
-    new_ticket_is_sold,
-    replicas_agree,
-]
-STEPS: dict[str, list[Step]] = {
-    "data": [replicas_agree, reads.audit_hashes_are_equal, *CHECKS],
-    "backup": [reads.backup_is_valid, reads.audit_hashes_are_restored, *CHECKS],
-    # The encrypted backup is from before the first write of the later release, so the replay crosses the raise.
-    "archived": [reads.audit_hashes_are_restored, *CHECKS],
-}
-
-
-def check(programs: Programs, source: Path, scratch: Path, parts: Collection[str], report: Report) -> None:
-    record = records.read_json(source / "record.json.xz")
-    for part, steps in STEPS.items():
-        if part in parts:
-            check_part(programs, source, scratch, part, steps, record, report)
 
 
 def require(session: Session, steps: Iterable[Step]) -> None:
@@ -95,20 +66,19 @@ def lasting_answers(playground: Playground, old: JsonObject) -> list[JsonObject]
 
     # Nobody receives the webhooks of these writes, so their deliveries go on changing.
     lasting = [it for it in story.questions if not it["until"] and "/webhooks" not in it["path"]]
-    story.questions = list({label(question): question for question in lasting}.values())
-    return recording.settled_answers(story)
+    return recording.settled_answers(story, list({label(question): question for question in lasting}.values()))
 
 
 def record(programs: Programs, to: Path, scratch: Path) -> None:
-    source = records.RELEASES / to.name.partition(SEPARATOR)[0]
-    old = records.read_json(source / "record.json.xz")
-    data, backup = records.unpack(source / "data.tar.xz", scratch / "data"), scratch / "backup"
+    source = records.read(records.RELEASES / to.name.partition(SEPARATOR)[0])
+    old = source.stored
+    data, backup = records.unpack(source.folder / "data.tar.xz", scratch / "data"), scratch / "backup"
 
     with ports.reserve() as reserved:
         playground = Playground(programs, reserved, data)
         playground.adopt_ports()
         with playground.running():
-            session = Session(playground, old, Report(to.name))
+            session = Session(playground, source, Report(to.name))
             recording.save_encrypted(playground, "create", "--add")
             require(session, [*WRITES_BEFORE_FINALISING, upgrade_is_finalised])
 
@@ -117,7 +87,7 @@ def record(programs: Programs, to: Path, scratch: Path) -> None:
             require(session, WRITES_AFTER_FINALISING)
 
             recorded = {name: old[name] for name in ["seed", "began", "goodUntil", "callers", "known"]}
-            recorded["clusterVersion"] = session.version_in_force
+            recorded["clusterVersion"] = playground.rowctl("upgrade", "status")["cluster_version"]
             recorded["answers"] = lasting_answers(playground, old)
             recorded["audits"] = [
                 audit | recording.audit(playground, audit["head"]["event"]) for audit in old["audits"]

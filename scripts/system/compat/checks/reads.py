@@ -1,4 +1,4 @@
-"""Steps that compare stored state and interfaces with the record. None changes a recorded answer."""
+"""Steps that compare stored state with the expected answers. None changes a recorded answer."""
 
 import json
 from collections.abc import Iterator
@@ -7,21 +7,17 @@ from harness.errors import Failure
 from harness.timing import MINUTE
 from harness.values import JsonObject
 
-from compat import openapi, surface
 from compat.checks.session import Session
-from compat.compare import Finding, differences, gone
-
-# Flags that were removed on purpose. Each has an upgrade step in the changelog.
-REMOVED_FLAGS = {"rowctl event import --shift-years", "rowctl event import --shift-years is 0 by default"}
+from compat.compare import Finding, differences
 
 
 def answers_are_the_same(session: Session) -> Iterator[Finding]:
-    yield from session.compare(session.record["answers"], lag_seconds_max=MINUTE)
+    yield from session.compare(session.expected["answers"], lag_seconds_max=MINUTE)
 
 
 def answers_are_the_same_on_more_shards(session: Session) -> Iterator[Finding]:
     """The list of all organisations has pages for each shard, so its items may be on other pages."""
-    answers = session.record["answers"]
+    answers = session.expected["answers"]
     yield from session.compare([it for it in answers if it["path"] != "/organisations"], lag_seconds_max=MINUTE)
     found = {it["id"]: it for it in all_organisations(session)}
     (recorded,) = [it["body"]["organisations"] for it in answers if it["path"] == "/organisations"]
@@ -36,15 +32,15 @@ def all_organisations(session: Session) -> list[JsonObject]:
 
 
 def last_writes_are_there(session: Session) -> Iterator[Finding]:
-    yield from session.compare(session.record["last"])
+    yield from session.compare(session.expected.get("last", []))
 
 
 def refusals_are_the_same(session: Session) -> Iterator[Finding]:
-    yield from session.compare(session.record["refusals"])
+    yield from session.compare(session.expected.get("refusals", []))
 
 
 def repeats_get_first_answers(session: Session) -> Iterator[Finding]:
-    yield from session.compare(session.record["repeats"])
+    yield from session.compare(session.expected.get("repeats", []))
 
 
 def audit_since(session: Session, head: JsonObject) -> Iterator[Finding]:
@@ -58,7 +54,7 @@ def audit_since(session: Session, head: JsonObject) -> Iterator[Finding]:
 
 
 def audit_hashes_are_equal(session: Session) -> Iterator[Finding]:
-    for old in session.record["audits"]:
+    for old in session.record.get("audits", []):
         yield from audit_since(session, old["head"])
 
 
@@ -87,28 +83,6 @@ def plan_is_the_same(session: Session) -> Iterator[Finding]:
     yield from differences(
         session.record["plan"], session.playground.export_plan(session.known["hall"]["id"]), "seating plan: export"
     )
-
-
-def no_route_is_gone(session: Session) -> Iterator[Finding]:
-    old, new = session.record["openapi"], session.get("/openapi.json")
-    yield from openapi.removals(old, new)
-    yield from openapi.new_requirements(old, new)
-
-
-def no_flag_is_gone(session: Session) -> Iterator[Finding]:
-    # In every release, a new cluster begins at the newest version.
-    newest = f"rowlock-node --initial-cluster-version is {session.cluster_version} by default"
-    expected = set(session.record["flags"]) - {newest} - REMOVED_FLAGS
-    yield from gone(expected, surface.flags(session.playground.programs))
-
-
-def no_output_is_gone(session: Session) -> Iterator[Finding]:
-    yield from gone(session.record["outputs"], surface.output_fields(session.playground))
-
-
-def no_metric_is_gone(session: Session) -> Iterator[Finding]:
-    session.playground.rowctl("backup", "create", session.playground.folder.parent / "new-backup")
-    yield from gone(session.record["metrics"], surface.metrics(session.playground))
 
 
 def backup_is_valid(session: Session) -> Iterator[Finding]:

@@ -7,12 +7,12 @@ from functools import partial
 
 from harness.api import Api
 from harness.playground import Playground
-from harness.timing import DAY, MARGIN, read_until
+from harness.timing import MARGIN, read_until
 from harness.values import JsonObject
 
 from compat.answers import replay
-from compat.checks.open_renewal import OpenRenewal
 from compat.compare import Finding
+from compat.records import Record
 from compat.report import Report
 
 # Lists that follow the change feeds may lag for a while.
@@ -24,28 +24,18 @@ STAFF_VIEW_SECONDS = 20
 
 
 class Session(Api):
-    def __init__(self, playground: Playground, record: JsonObject, report: Report, is_restored: bool = False) -> None:
-        super().__init__(playground, record["callers"])
-        self.record = record
-        self.known: JsonObject = dict(record["known"])
-        self.open_renewal = OpenRenewal.of(record)
+    def __init__(self, playground: Playground, record: Record, report: Report, is_restored: bool = False) -> None:
+        super().__init__(playground, record.stored["callers"])
+        self.record = record.stored
+        self.expected = record.expected
+        self.format = record.format
+        self.known: JsonObject = dict(record.stored["known"])
         self.report = report
         self.is_restored = is_restored
-        self.cluster_version: int = record.get("clusterVersion", 1)
-        # That of the release, until a step finalises the upgrade.
-        self.version_in_force = self.cluster_version
 
     def is_younger(self, seconds: int) -> bool:
         """Returns true if something in the record that lasts this long has not expired yet."""
         return self.is_due({"until": self.record["began"] + seconds - MARGIN})
-
-    def resume_old_session(self) -> bool:
-        """Makes the recorded session of the newcomer the caller `old session`. Returns false if it has expired."""
-        if not self.is_younger(30 * DAY):
-            return False
-        tokens = self.post("/auth/refresh", None, {"refreshToken": self.known["refreshToken"]})
-        self.known["refreshToken"], self.bearers["old session"] = tokens["refreshToken"], tokens["accessToken"]
-        return True
 
     def is_due(self, request: JsonObject) -> bool:
         """Returns true unless the recorded answer has expired. Counts it either way."""
@@ -60,16 +50,13 @@ class Session(Api):
         may_be_public = method == "GET" and who and HAS_STAFF_VIEW.match(path)
         return time.monotonic() + STAFF_VIEW_SECONDS if may_be_public and not self.report.failures else 0
 
-    def changes_in(self, request: JsonObject) -> list[Finding]:
-        return [it for it in replay(self, request) if not (self.open_renewal and self.open_renewal.explains(it))]
-
     def compare(self, recorded: list[JsonObject], lag_seconds_max: float = 0) -> Iterator[Finding]:
         deadline = time.monotonic() + lag_seconds_max
         for request in filter(self.is_due, recorded):
             patience = self.staff_view_deadline(request["method"], request["path"], request["who"])
             found = read_until(
                 lambda findings: all(map(self.report.is_excused, findings)),
-                partial(self.changes_in, request),
+                partial(replay, self, request),
                 deadline if FOLLOWS_FEEDS.search(request["path"]) else patience,
             )
             yield from self.report.shorten(found)

@@ -13,6 +13,9 @@ from compat.report import Report
 
 Step: TypeAlias = Callable[[Session], Iterable[Finding]]
 
+# `ClusterVersion::MINIMUM` of the build under test.
+MINIMUM_VERSION = 4
+
 
 @contextmanager
 def reporting(name: str, step: str, report: Report) -> Iterator[str]:
@@ -39,12 +42,16 @@ def replicas_agree(session: Session) -> Iterator[Finding]:
     yield from map(str, session.playground.rowctl("verify")["problems"])
 
 
+def version_is_right(session: Session) -> Iterator[Finding]:
+    """A playground and a restore raise a cluster to the minimum. Only an operator may close the way back."""
+    version = session.playground.rowctl("upgrade", "status")["cluster_version"]
+    yield from expect("the cluster version at the start", version, max(session.format, MINIMUM_VERSION))
+
+
 def upgrade_is_finalised(session: Session) -> Iterator[Finding]:
-    """A release's data keeps its cluster version until an operator raises it to the build's."""
     before = session.playground.rowctl("upgrade", "status")
-    yield from expect("the cluster version", before["cluster_version"], session.cluster_version)
     after = session.playground.rowctl("upgrade", "finalize", "--yes")
-    session.version_in_force = after["cluster_version"]
+
     yield from expect("the stage", after["stage"], "finalized")
-    if after["cluster_version"] > session.cluster_version:
+    if after["cluster_version"] > before["cluster_version"]:
         yield from expect("the way back before it", before["can_go_back"], True)

@@ -1,11 +1,12 @@
 """Steps that continue to work with the stored state. They change recorded answers."""
 
+import datetime
 import re
 import time
 from collections.abc import Iterator
 
 from harness.api import at
-from harness.timing import DAY, HOLD_SECONDS, MARGIN, wait_for
+from harness.timing import DAY, HOLD_SECONDS, MARGIN, rfc3339, wait_for
 
 from compat.checks.session import Session
 from compat.compare import Finding, expect, gone
@@ -20,11 +21,36 @@ def old_codes_admit_once(session: Session) -> Iterator[Finding]:
         yield from expect(f"scanning {code[:40]}… twice", statuses, [200, 409])
 
 
+def tickets_are_sold(session: Session) -> Iterator[Finding]:
+    """Sells on a stored event until its date, and always on a new event in its venue."""
+    old = session.get(f"/events/{session.known['gala']}", "owner")
+    if session.is_due({"until": datetime.datetime.fromisoformat(old["date"]).timestamp() - MARGIN}):
+        yield from sell_and_admit(session, old["id"])
+
+    new = {name: old[name] for name in ["name", "description", "category", "currency", "prices", "organisationId"]}
+    new |= {"venueId": old["venue"]["id"], "date": rfc3339(time.time() + 30 * DAY)}
+    event = session.post("/events", "owner", new | {"saleStartDate": rfc3339(time.time() - DAY)})["id"]
+    session.post(f"/events/{event}/publish", "owner")
+    yield from sell_and_admit(session, event)
+
+
+def sell_and_admit(session: Session, event: str) -> Iterator[Finding]:
+    held = session.post("/bookings", "anna", {"eventId": event, "bestAvailable": {"quantity": 2}})
+    session.pay(held, "anna")
+    sale = session.get(at(held), "anna")
+    yield from expect("a new sale", [sale["status"], len(sale["tickets"])], ["CONFIRMED", 2])
+
+    scan = {"code": sale["tickets"][0]["code"], "door": "West"}
+    statuses = [session.ask("POST", "/tickets/redeem", "owner", scan).status for _ in range(2)]
+    yield from expect("scanning a new ticket twice", statuses, [200, 409])
+
+
 def old_secrets_work(session: Session) -> Iterator[Finding]:
     for who, caller in session.callers.items():
         if "password" in caller:
             yield from expect(f"the id of {who}", session.get("/users/me", who)["id"], caller["id"])
-    session.resume_old_session()
+    if session.is_younger(30 * DAY):
+        session.post("/auth/refresh", None, {"refreshToken": session.known["refreshToken"]})
     if session.is_younger(3 * DAY):
         session.post("/auth/verify-email", None, {"token": session.known["verification"]})
     if session.is_younger(7 * DAY):
@@ -36,7 +62,7 @@ def next_number(numbers: set[str], year: str) -> str:
 
 
 def receipt_numbers_continue(session: Session) -> Iterator[Finding]:
-    """A new sale gets the next number, and so does the credit note for a payment of the old release."""
+    """A new sale gets the next number, and so does the credit note for an old payment. A restore begins a series."""
     lists = [it for it in session.record["answers"] if it["path"].endswith("/receipts") and it["who"] == "owner"]
     numbers = {receipt["number"] for it in lists for receipt in it["body"].get("receipts", [])}
     sale = session.pay(
@@ -47,7 +73,7 @@ def receipt_numbers_continue(session: Session) -> Iterator[Finding]:
     wait_for("the refund of an old payment", lambda: session.get(booking, "owner")["refunds"][0]["status"] == "PAID")
     for count, path in enumerate((at(sale), booking), 1):
         number = session.get(path + "/receipts", "owner")["receipts"][-1]["number"]
-        if session.is_restored and session.cluster_version > 1:
+        if session.is_restored:
             yield from expect("a number in the new series", re.sub(r"^\d+-R\w+-", "", number), f"{count:05}")
             continue
         yield from expect("the number of a new receipt", number, next_number(numbers, number[:4]))

@@ -6,7 +6,7 @@ from urllib.parse import parse_qsl, urlsplit
 from harness import ports
 from harness.api import credentials
 
-from compat import mocks
+from compat import issuer
 from compat.api_server import other_server
 from compat.story.client import Story
 
@@ -73,9 +73,9 @@ def identities(story: Story) -> None:
     redirect = {"redirectUri": "https://shop.example/sign-in/oidc/callback"}
     claims = {"sub": "linked-1", "email": story.callers["linked"]["email"], "email_verified": True}
 
-    with ports.reserve() as reserved, mocks.serving(reserved) as mock:
-        issuer = {"oidc-sign-in-issuer": f"{mock.url}/issuer", "oidc-client-id": mocks.CLIENT}
-        with other_server(story, issuer | {"pictures": folder / "pictures"}, name="sign-in"):
+    with ports.reserve() as reserved, issuer.serving(reserved) as mock:
+        flags = {"oidc-sign-in-issuer": mock.url, "oidc-client-id": issuer.CLIENT}
+        with other_server(story, flags | {"pictures": folder / "pictures"}, name="sign-in"):
             start = story.post("/auth/oidc/start", None, redirect)
             query = dict(parse_qsl(urlsplit(start["authorizationUrl"]).query))
             mock.claims = claims | {"nonce": query["nonce"]}

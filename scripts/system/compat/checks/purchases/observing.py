@@ -102,16 +102,16 @@ class Observer:
             if refund["status"] == "OWED"
         ]
 
-    def check_returned(self, amount: int, waiting: int = 0) -> None:
-        """Checks the sum of all refunds that have reached the buyer, and of those that a chargeback delays."""
+    def check_returned(self, amount: int) -> None:
+        """Checks the sum of all refunds that have reached the buyer, and that no more is owed."""
 
         def read() -> list[int]:
             # In this order, no refund can be paid unnoticed between the two readings.
             owed = sum(refund["amountMinor"] for _, refund in self.owed_refunds())
             return [self.refunded_by_provider() + self.purchase.paid_out, owed]
 
-        found = read_until(lambda it: it[1] <= waiting, read, time.monotonic() + TIMEOUT)
-        self.require("the money returned and still owed", found, [amount, waiting])
+        found = read_until(lambda it: it[1] == 0, read, time.monotonic() + TIMEOUT)
+        self.require("the money returned and still owed", found, [amount, 0])
 
     def wait_for_feed_emails(self) -> None:
         """Waits until the emails about all changes so far are sent, apart from those that a request sends itself."""

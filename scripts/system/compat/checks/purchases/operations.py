@@ -10,8 +10,6 @@ from compat import pdf
 from compat.checks.purchases.observing import Observer
 from compat.checks.purchases.purchase import SEASON_DATES, Date, Ticket, seat_name
 
-# From this cluster version on, a season card follows its tickets, and is replaced with their codes.
-CARDS_FOLLOW_FROM = 4
 NAME = "Corinna Corrected"
 AMOUNT = re.compile(r"(CHF )?\d+[.,]\d\d( CHF)?")
 ORDER_LINK = re.compile(r"/orders/([\w.-]*[\w-])")
@@ -137,7 +135,6 @@ class Operations(Observer):
     def end_access(self) -> None:
         for ticket in self.purchase.own_tickets():
             self.purchase.end_code(ticket)
-            self.leave_card_behind(ticket)
         self.purchase.end_cards()
         self.purchase.end_links()
 
@@ -183,11 +180,6 @@ class Operations(Observer):
 
     # Seats.
 
-    def leave_card_behind(self, ticket: Ticket) -> None:
-        """In earlier cluster versions, a card stands only for a ticket's first code."""
-        if self.session.version_in_force < CARDS_FOLLOW_FROM:
-            ticket.card = None
-
     def reseat(self, date: int, old: str, new: str, remaining: bool = False) -> None:
         event = self.purchase.dates[date].event
         wish = {"give": [self.seat_id(event, old)], "seatIds": [self.seat_id(event, new)]}
@@ -196,7 +188,6 @@ class Operations(Observer):
         for ticket in self.purchase.tickets:
             if ticket.seat == old and (remaining or ticket.date == date):
                 self.purchase.end_code(ticket)
-                self.leave_card_behind(ticket)
                 ticket.seat = new
         self.collect_codes()
         self.check_door(None if remaining else date)
@@ -209,7 +200,6 @@ class Operations(Observer):
         self.change("POST", date, "/move", {"toBookingId": held["bookingId"], "carryPayment": True})
 
         self.purchase.end_code(ticket)
-        self.leave_card_behind(ticket)
         ticket.date = len(self.purchase.dates)
         self.purchase.dates.append(Date(event, held["bookingId"]))
 

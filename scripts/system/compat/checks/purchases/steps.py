@@ -5,12 +5,11 @@ from collections.abc import Callable
 from typing import TypeAlias
 
 from harness import slices
-from harness.errors import Failure
 
 from compat.checks.purchases.operations import Operations
 from compat.checks.purchases.recorded import Recorded
 from compat.checks.session import Session
-from compat.checks.steps import Step, upgrade_is_finalised
+from compat.checks.steps import Step
 from compat.compare import Finding
 from compat.story.linked_orders import RENEWAL
 
@@ -20,8 +19,6 @@ Script: TypeAlias = Callable[[Session, Recorded], None]
 SEASON, FIRST_DATE, LATER_DATE = 10000, 3334, 3333
 # A seat on a date of its trilogy.
 TRILOGY = 4000
-# From this cluster version on, a refund deducts the other dates' parts of a chargeback too.
-DEDUCTS_ALL_FROM = 4
 
 
 def extra_date(session: Session, price: int) -> str:
@@ -50,7 +47,7 @@ def season_with_printed_cards(session: Session, recorded: Recorded) -> None:
     season.refund(0, "2/3")
     season.check_returned(LATER_DATE + FIRST_DATE)
 
-    # Under either version, the recorded card of seat 1/3 has admitted on date 2 until now.
+    # The recorded card of seat 1/3 has admitted on date 2 until now.
     season.new_codes(1)
     season.check_export(0)
 
@@ -126,23 +123,14 @@ def two_dates_with_a_move(session: Session, recorded: Recorded) -> None:
     order.check_returned(4 * TRILOGY)
 
 
-def refund_under_chargeback(session: Session, recorded: Recorded) -> Operations:
+def two_dates_with_a_chargeback(session: Session, recorded: Recorded) -> None:
     """The bank takes back half of a date's price, and then one of the two dates is refunded."""
     order = Operations(session, recorded.two_dates())
     order.open()
     order.charge_back(0, "complaint", TRILOGY // 2, voids_tickets=False)
     order.refund(1)
+    order.check_returned(TRILOGY // 2)
 
-    if session.version_in_force >= DEDUCTS_ALL_FROM:
-        order.check_returned(TRILOGY // 2)
-    else:
-        # The date has deducted its own half of the chargeback, and the rest waits.
-        order.check_returned(0, waiting=TRILOGY - TRILOGY // 4)
-    return order
-
-
-def two_dates_with_a_chargeback(session: Session, recorded: Recorded) -> None:
-    order = refund_under_chargeback(session, recorded)
     order.reverse_chargeback(0, "complaint")
     order.check_returned(TRILOGY)
 
@@ -245,25 +233,6 @@ def order_of_an_own_shop(session: Session, recorded: Recorded) -> None:
     order.check_returned(recorded.paid_minor(order.purchase))
 
 
-def changes_across_finalising(session: Session, recorded: Recorded) -> None:
-    """Finalising pays a refund that had to wait, and revives no card. New codes then bring cards for all dates."""
-    order = refund_under_chargeback(session, recorded)
-    season = Operations(session, recorded.season())
-    season.open()
-    season.reseat(0, "1/3", "2/3")
-    season.move(1, "1/4", extra_date(session, LATER_DATE))
-
-    for finding in upgrade_is_finalised(session):
-        raise Failure(str(finding))
-    order.last_operation = season.last_operation = "finalising"
-    order.check_returned(TRILOGY // 2)
-    season.check_door()
-
-    season.purchase.ticket(0, "2/3").card = 0
-    season.purchase.ticket(3, "1/4").card = 1
-    season.new_codes(0)
-
-
 def as_step(script: Script) -> Step:
     @functools.wraps(script)
     def step(session: Session) -> list[Finding]:
@@ -288,7 +257,4 @@ OTHER_KINDS: list[Script] = [
     order_of_an_own_shop,
 ]
 SCRIPTS: list[Script] = [*USUAL, *(OTHER_KINDS if slices.given() else []), deleted_account]
-
-BEFORE_FINALISING = [*map(as_step, SCRIPTS)]
-AFTER_FINALISING = [upgrade_is_finalised, *BEFORE_FINALISING]
-ACROSS_FINALISING = [as_step(changes_across_finalising)]
+STEPS = [*map(as_step, SCRIPTS)]
