@@ -89,14 +89,14 @@ pub use self::model::types::{Answered, Position};
 pub use self::model::{key, subject, types};
 #[doc(inline)]
 pub use self::sales::{doors, queue};
+#[cfg(feature = "plan")]
+#[doc(inline)]
+pub use self::sales::{imports, plan_changes};
 pub use self::transport::client::{Client, Config};
 #[doc(inline)]
 pub use self::transport::retry;
 
 // Only Rowlock's own programs use the rest.
-#[cfg(feature = "plan")]
-#[doc(hidden)]
-pub use self::sales::{imports, plan_changes};
 #[doc(hidden)]
 pub use {
     self::directory::{accounts, budgets, email_queue, organisations, people, shifts, webhooks},

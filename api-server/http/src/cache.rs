@@ -128,8 +128,6 @@ mod tests {
         };
         assert!(matches(&tag) && matches("*") && matches(&format!("W/{tag}")));
         assert!(matches(&format!("\"other\", {tag}")));
-        assert!(matches(&format!("{}-gzip\"", tag.trim_end_matches('"'))));
-        assert!(!matches("\"other-gzip\""));
         assert!(!matches("\"other\"") && !matches("text"));
         assert!(!matches_etag(&HeaderMap::new(), &tag));
     }

@@ -5,8 +5,7 @@
 
 /// Column headers with the same meaning.
 pub(super) struct Headers {
-    /// The headers that earlier versions recognised. They take precedence over `others`, so that lists that those
-    /// versions accepted keep their meaning.
+    /// The usual headers. If a list has one of these and one of `others`, this one is meant.
     pub(super) first: &'static str,
     pub(super) others: &'static str,
 }

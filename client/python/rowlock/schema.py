@@ -480,7 +480,7 @@ class Moved(TypedDict):
     bookingReference: str
     eventId: str
     places: list[int]
-    """The moved places, by their number in the old booking. Empty for moves before cluster version 3."""
+    """The moved places, by their number in the old booking. Empty if the move was stored without them."""
 
 
 class NamedArea(TypedDict):
@@ -798,8 +798,8 @@ RefundKind: TypeAlias = Literal[
 ]
 """
 The cause of a refund. PLACES and AMOUNT are the organiser's refunds, and RETURN is the customer's. MOVE is the value
-of places that went to another date, and MOVE_SURPLUS the part of a carried payment that was left over. Refunds before
-cluster version 3 may be OTHER. Later releases add kinds.
+of places that went to another date, and MOVE_SURPLUS the part of a carried payment that was left over. A refund that
+was stored without its kind may be OTHER. Later releases add kinds.
 """
 
 
@@ -815,10 +815,10 @@ class RefundOwed(TypedDict):
     eventId: str
     intent: str
     """The provider's id of the payment."""
-    key: NotRequired[str]
+    key: str
     """
     The idempotency key for the provider. Pay only under it, since the refund may have been paid already. It changes
-    when an attempt has failed. Servers before 0.3.0 don't send it.
+    when an attempt has failed.
     """
     number: int
     """The refund's number in its booking."""
@@ -903,7 +903,7 @@ SoldBy: TypeAlias = Literal["shop", "api"]
 """
 The event's online seller. `shop`, the default, is anybody: Rowlock's pages and every caller of the API. With `api`,
 only the organiser's own shop and the desk can hold places, and the event has no page, search hit or emails to
-buyers. Its embed works only with `mode="select"`. `api` needs cluster version 3.
+buyers. Its embed works only with `mode="select"`.
 """
 
 
@@ -1105,8 +1105,8 @@ class Event(TypedDict):
     """`date` in the time zone of the venue."""
     maxGraceSeconds: NotRequired[int | None]
     """
-    Longest grace period of a cancellation: 0 until the cluster's upgrade is finalised. Only
-    shown to those who can change the event, and not with `maxAge`.
+    Longest grace period of a cancellation. Only shown to those who can change the event, and not with
+    `maxAge`.
     """
     maxSeatsPerUser: NotRequired[int | None]
     name: str

@@ -84,6 +84,20 @@ impl Restores {
     }
 }
 
+impl Client {
+    /// Returns the running numbers of a booking's receipts.
+    pub async fn receipt_numbers(
+        &self,
+        seller: OrganisationId,
+        booking: BookingId,
+    ) -> Result<Answered<Vec<ReceiptNumber>>, Error> {
+        let (organisation, booking) = (seller.into_wire(), booking.into_wire());
+        let query = v1::GetPaperNumbers { organisation, booking, all_series: true };
+        let kind = Query::GetPaperNumbers(query);
+        self.read(seller.slot(), kind, case!(Found::PaperNumbers(all) => all.numbers)).await
+    }
+}
+
 #[doc(hidden)]
 impl Client {
     /// Returns the restores of an event's shard, with the event's audit head at the last one.
@@ -133,18 +147,6 @@ impl Client {
             Err(Error::Refused(refusal)) if refusal.code == ErrorCode::AlreadyExists => Ok(false),
             Err(error) => Err(error),
         }
-    }
-
-    /// Returns the running numbers of a booking's receipts.
-    pub async fn receipt_numbers(
-        &self,
-        seller: OrganisationId,
-        booking: BookingId,
-    ) -> Result<Answered<Vec<ReceiptNumber>>, Error> {
-        let (organisation, booking) = (seller.into_wire(), booking.into_wire());
-        let query = v1::GetPaperNumbers { organisation, booking, all_series: true };
-        let kind = Query::GetPaperNumbers(query);
-        self.read(seller.slot(), kind, case!(Found::PaperNumbers(all) => all.numbers)).await
     }
 
     /// Records a refund of these places that the provider paid and a restore lost. It is owed until it is settled.

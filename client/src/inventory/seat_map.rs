@@ -25,7 +25,6 @@ impl Client {
         /// Prefer `change_plan`, after which the holders of renamed seats get an email.
         ///
         /// Rights: the cluster checks none; the caller must.
-        #[doc(hidden)]
         pub async fn replace_map(event: EventId, from: SeatMapHash, to: SeatMapHash, removed: &[u32]) -> () {
             let (event, from, to) = (event.into_wire(), from.into_wire(), to.into_wire());
             Kind::ReplaceMap(v1::ReplaceMap { event, from, to, removed: removed.to_vec() })

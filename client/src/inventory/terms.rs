@@ -172,6 +172,7 @@ impl Client {
         /// Sets the fees from now on; existing bookings keep theirs.
         ///
         /// Rights: the cluster checks none; the caller must.
+        #[doc(hidden)]
         pub async fn set_fees(event: EventId, fees: Vec<Fee>) -> () {
             let fees = fees.into_wire();
             let ask = v1::SetFees { event: event.into_wire(), fees };

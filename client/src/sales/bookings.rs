@@ -22,6 +22,7 @@ impl Client {
         /// [`Client::booking`] reads its present state.
         ///
         /// Rights: acts for `principal`, whom the caller must have authenticated.
+        #[doc(hidden)]
         pub async fn hold(event: EventId, seats: &[u32]) -> Booking {
             let hold = v1::HoldSeats { event: event.into_wire(), seats: seats.to_vec() };
             Kind::HoldSeats(hold)

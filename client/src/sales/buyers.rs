@@ -69,6 +69,20 @@ impl FromWire<v1::Booking> for Order {
     }
 }
 
+impl Client {
+    commands! {
+        principal: impl Into<Principal>;
+
+        /// Like [`Self::set_buyer`], for sellers, with a choice for the tickets.
+        ///
+        /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
+        pub async fn correct_buyer(id: BookingId, buyer: Buyer, correction: Correction) -> () {
+            let (buyer, correction) = (buyer.into_wire(), correction.into_wire());
+            Kind::CorrectBuyer(v1::CorrectBuyer { booking: id.into_wire(), buyer, correction })
+        } => done;
+    }
+}
+
 #[doc(hidden)]
 impl Client {
     commands! {
@@ -80,14 +94,6 @@ impl Client {
         pub async fn set_buyer_rules(event: EventId, rules: BuyerRules) -> () {
             let set = v1::SetBuyerRules { event: event.into_wire(), rules: rules.into_wire() };
             Kind::SetBuyerRules(set)
-        } => done;
-
-        /// Like [`Self::set_buyer`], for sellers, with a choice for the tickets.
-        ///
-        /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
-        pub async fn correct_buyer(id: BookingId, buyer: Buyer, correction: Correction) -> () {
-            let (buyer, correction) = (buyer.into_wire(), correction.into_wire());
-            Kind::CorrectBuyer(v1::CorrectBuyer { booking: id.into_wire(), buyer, correction })
         } => done;
     }
 

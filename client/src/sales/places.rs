@@ -46,7 +46,6 @@ impl Client {
         /// Transfers the ticket of a place to another user. `version` is that of the holder's ticket.
         ///
         /// Rights: the cluster accepts only the ticket's holder and `CLUSTER`.
-        #[doc(hidden)]
         pub async fn transfer_ticket(id: BookingId, place: u32, version: u32, to: UserId) -> Booking {
             let to = to.into_wire();
             let ticket = v1::TransferTicket { booking: id.into_wire(), place, version, to };
@@ -102,7 +101,6 @@ impl Client {
     /// the feed. Safe to repeat.
     ///
     /// Rights: the cluster accepts only the booking's user and `CLUSTER`.
-    #[doc(hidden)]
     pub async fn set_buyer(
         &self,
         id: BookingId,

@@ -121,13 +121,7 @@ fn is_open_renewal(order: &Order) -> bool {
     order.state == BookingState::Held && order.ledger.season.as_ref().is_some_and(|it| it.renewal)
 }
 
-#[doc(hidden)]
 impl Client {
-    /// Returns the seats that changes of the plan have removed. They are still in the map, and blocked.
-    pub async fn removed_seats(&self, event: EventId) -> Result<BTreeSet<u32>, Error> {
-        Ok(self.blocked(event).await?.value.removed)
-    }
-
     /// Finds the bookings that a change of this event's map affects, and all that prevents it. It changes nothing.
     pub async fn preview_plan(
         &self,
@@ -197,6 +191,42 @@ impl Client {
         Ok(PlanPreview { event: event.id, from, change, restored, affected, withheld, refusals })
     }
 
+    /// Makes a change, with the refusals of [`Self::replace_map`]. API servers then email the holders of renamed seats.
+    /// If the preview has a refusal, nothing is sent. Safe to repeat with the same preview and key.
+    ///
+    /// Rights: the cluster checks none; the caller must.
+    pub async fn change_plan(
+        &self,
+        preview: &PlanPreview,
+        user: UserId,
+        key: RequestKey,
+    ) -> Result<Answered<()>, Error> {
+        preview.check()?;
+
+        let PlanPreview { event, from, ref change, .. } = *preview;
+        let bytes = change.map.encode().map_err(|error| Error::unavailable(error.to_string()))?;
+        let to = self.put_seat_map(event.slot(), &bytes, user).await?;
+        if self.attributes(event.into()).await?.get(ANNOUNCED_MAP).is_none() {
+            let first = shared_attributes::set_first_announced_map(from);
+            match self.set_attributes(event.into(), first, user, request_key()).await {
+                Err(error) if error.code() != Some(ErrorCode::AlreadyExists) => return Err(error),
+                Ok(_) | Err(_) => {}
+            }
+        }
+        let replaced = self.replace_map(event, from, to, &change.removed, user, key).await?;
+        // The map has changed, so a failure must not look as if nothing was done.
+        self.restore_seats(preview, user).await.map_err(|_| Error::Unknown)?;
+        Ok(replaced)
+    }
+}
+
+#[doc(hidden)]
+impl Client {
+    /// Returns the seats that changes of the plan have removed. They are still in the map, and blocked.
+    pub async fn removed_seats(&self, event: EventId) -> Result<BTreeSet<u32>, Error> {
+        Ok(self.blocked(event).await?.value.removed)
+    }
+
     async fn all_orders(&self, event: EventId) -> Result<Vec<Order>, Error> {
         let mut orders = Vec::<Order>::new();
         loop {
@@ -246,34 +276,6 @@ impl Client {
         }
         affected.sort_by_key(|it| (it.effect, it.seat));
         Ok(affected)
-    }
-
-    /// Makes a change, with the refusals of [`Self::replace_map`]. API servers then email the holders of renamed seats.
-    /// If the preview has a refusal, nothing is sent. Safe to repeat with the same preview and key.
-    ///
-    /// Rights: the cluster checks none; the caller must.
-    pub async fn change_plan(
-        &self,
-        preview: &PlanPreview,
-        user: UserId,
-        key: RequestKey,
-    ) -> Result<Answered<()>, Error> {
-        preview.check()?;
-
-        let PlanPreview { event, from, ref change, .. } = *preview;
-        let bytes = change.map.encode().map_err(|error| Error::unavailable(error.to_string()))?;
-        let to = self.put_seat_map(event.slot(), &bytes, user).await?;
-        if self.attributes(event.into()).await?.get(ANNOUNCED_MAP).is_none() {
-            let first = shared_attributes::set_first_announced_map(from);
-            match self.set_attributes(event.into(), first, user, request_key()).await {
-                Err(error) if error.code() != Some(ErrorCode::AlreadyExists) => return Err(error),
-                Ok(_) | Err(_) => {}
-            }
-        }
-        let replaced = self.replace_map(event, from, to, &change.removed, user, key).await?;
-        // The map has changed, so a failure must not look as if nothing was done.
-        self.restore_seats(preview, user).await.map_err(|_| Error::Unknown)?;
-        Ok(replaced)
     }
 
     /// The last step of [`Self::change_plan`]: puts the restored seats back on sale.

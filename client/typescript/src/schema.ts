@@ -439,8 +439,8 @@ export interface components {
             localDate: string;
             /**
              * Format: uint64
-             * @description Longest grace period of a cancellation: 0 until the cluster's upgrade is finalised. Only
-             *     shown to those who can change the event, and not with `maxAge`.
+             * @description Longest grace period of a cancellation. Only shown to those who can change the event, and not with
+             *     `maxAge`.
              */
             maxGraceSeconds?: number | null;
             /** Format: uint32 */
@@ -645,7 +645,7 @@ export interface components {
             bookingId: string;
             bookingReference: string;
             eventId: string;
-            /** @description The moved places, by their number in the old booking. Empty for moves before cluster version 3. */
+            /** @description The moved places, by their number in the old booking. Empty if the move was stored without them. */
             places: number[];
         };
         /** @description Places in a standing area, which is given by either `name` or `areaId`. */
@@ -1272,8 +1272,8 @@ export interface components {
         };
         /**
          * @description The cause of a refund. PLACES and AMOUNT are the organiser's refunds, and RETURN is the customer's. MOVE is the value
-         *     of places that went to another date, and MOVE_SURPLUS the part of a carried payment that was left over. Refunds before
-         *     cluster version 3 may be OTHER. Later releases add kinds.
+         *     of places that went to another date, and MOVE_SURPLUS the part of a carried payment that was left over. A refund that
+         *     was stored without its kind may be OTHER. Later releases add kinds.
          * @enum {string}
          */
         RefundKind: "PLACES" | "AMOUNT" | "RETURN" | "EXCHANGE" | "CANCELLATION" | "CHARGEBACK_WON" | "REJECTION" | "RESTORED" | "LATE_PAYMENT" | "MOVE" | "MOVE_SURPLUS" | "OTHER";
@@ -1293,9 +1293,9 @@ export interface components {
             intent: string;
             /**
              * @description The idempotency key for the provider. Pay only under it, since the refund may have been paid already. It changes
-             *     when an attempt has failed. Servers before 0.3.0 don't send it.
+             *     when an attempt has failed.
              */
-            key?: string;
+            key: string;
             /**
              * Format: uint32
              * @description The refund's number in its booking.
@@ -1454,7 +1454,7 @@ export interface components {
         /**
          * @description The event's online seller. `shop`, the default, is anybody: Rowlock's pages and every caller of the API. With `api`,
          *     only the organiser's own shop and the desk can hold places, and the event has no page, search hit or emails to
-         *     buyers. Its embed works only with `mode="select"`. `api` needs cluster version 3.
+         *     buyers. Its embed works only with `mode="select"`.
          * @enum {string}
          */
         SoldBy: "shop" | "api";

@@ -50,11 +50,11 @@ use rowlock_proto::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-/// Version of the manifest and of the files that it names, for a plain backup of cluster version 1.
+/// The oldest format of a stored manifest and of the files that it names.
 const FORMAT_FIRST: u32 = 1;
-/// Version for a backup that is encrypted, or above cluster version 1. Programs that would misread it refuse this.
+/// The format of a backup of the first history with its cluster id.
 const FORMAT_SECOND: u32 = 2;
-/// Version for a later history with a cluster id. Earlier programs would replay the first history's log on it.
+/// The format of a backup of a later history with that id, on which the first history's log must not be replayed.
 const FORMAT: u32 = 3;
 pub const MANIFEST: &str = "manifest.json";
 pub const SUMS: &str = "SHA256SUMS";
@@ -117,7 +117,7 @@ impl Manifest {
         let (version, commit) =
             (rowlock_proto::build::VERSION.to_owned(), rowlock_proto::build::commit().to_owned());
         Self {
-            format: FORMAT_FIRST,
+            format: FORMAT_SECOND,
             version,
             commit,
             cluster,
@@ -131,14 +131,9 @@ impl Manifest {
         }
     }
 
-    /// Sets the recipients, and the lowest format that protects older programs from this backup.
+    /// Sets the recipients, and the format that the backup's history needs.
     pub fn encrypted_for(self, recipients: Vec<String>) -> Self {
-        let is_first = recipients.is_empty() && self.cluster_version() == ClusterVersion::V1;
-        let format = match (self.history() == self.cluster, is_first) {
-            (true, true) => FORMAT_FIRST,
-            (true, false) => FORMAT_SECOND,
-            (false, _) => FORMAT,
-        };
+        let format = if self.history() == self.cluster { FORMAT_SECOND } else { FORMAT };
         Self { format, recipients, ..self }
     }
 

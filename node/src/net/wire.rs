@@ -159,7 +159,7 @@ struct WireVoting {
     vote: Option<WireVote>,
     #[prost(message, optional, tag = "2")]
     last_log: Option<WireLogId>,
-    /// In a request: the leader triggered this election. Nodes before 0.3.0 know only this flag.
+    /// In a request: the leader triggered this election. Without it, a receiver ignores `transfer_from`.
     #[prost(bool, tag = "3")]
     leadership_transfer: bool,
     /// Answer: the vote is given.

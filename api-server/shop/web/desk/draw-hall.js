@@ -50,7 +50,7 @@ const PARTS = {
 /** Returns the drawing that this browser has kept. `source` is the id of the hall that it is a copy of, or empty. */
 export function keptDrawing(source) {
   const kept = JSON.parse(localStorage.getItem(KEPT + source) ?? "null");
-  // An earlier version of this page kept only the blocks.
+  // A stored drawing may be just the list of its blocks.
   const drawing = Array.isArray(kept) ? { blocks: kept } : kept;
   return drawing?.blocks.length > 0 ? drawing : null;
 }

@@ -715,7 +715,7 @@ async function reject(scan, what) {
 }
 
 async function sendUndo({ id, eventId, ticketId, scanId, admittedAt, door, row }) {
-  // An undo that an earlier version of this page stored names no scan.
+  // A stored undo may name no scan.
   const query = new URLSearchParams({ eventId, ...(scanId && { scanId }) });
   try {
     await api.call("POST", `/tickets/${ticketId}/unredeem?${query}`, { id });

@@ -273,7 +273,7 @@ export function scanning({ leave }) {
     fill(recent, t("Recent"), late > 0 && el("span.badge.danger", t("{0} to check", late)));
     way.textContent = gate.at.leaving ? t("Letting out") : t("Letting in");
     way.setAttribute("aria-pressed", String(gate.at.leaving));
-    // Counts that an earlier version of this page stored have no `inside`.
+    // Stored counts may have no `inside`.
     const inside = now?.inside ?? now?.admitted;
     fill(counts, now && [el("strong", number(inside)), t(" of {0} are in", number(now.sold)), now.admitted > inside && el("span", t(" · {0} came", number(now.admitted)))]);
     // Names that were removed from the phone must leave the screen, too.

@@ -1,8 +1,13 @@
 //! The times of an event: the ends of its sale, a new date, and the days that its tickets show.
 
+use rowlock_client::CLUSTER;
+use rowlock_client::key::request_key;
+use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
-use crate::harness::changed;
+use crate::cluster::Cluster;
+use crate::harness::{Server, changed};
+use crate::money::old_records;
 use crate::pdf;
 use crate::shop::pages;
 use crate::support::event_times::Show;
@@ -55,6 +60,28 @@ async fn end_in_the_past_can_be_corrected_but_an_end_by_hand_cannot() {
     show.advance_to("2099-01-02T16:30:00Z");
     check!(show.move_to("2099-03-01T18:00:00Z").await => .status == "ENDED");
     check!(show.try_put("sale-end", json!({"saleEndDate": null})).await => 409 "event-state-conflict");
+}
+
+#[tokio::test]
+async fn stored_sale_that_ended_under_version_1_can_be_reopened() {
+    let cluster = Cluster::at_version(ClusterVersion::V1);
+    let event = old_records::publish_event(&cluster, json!({})).await;
+    cluster
+        .set_sale_end(event, cluster.clock_ms() + HOUR_MS, CLUSTER, request_key())
+        .await
+        .unwrap();
+    cluster.advance(2 * HOUR_MS);
+    cluster.finalize().await;
+
+    let server = Server::resumed(cluster, "");
+    http!(server, "organiser" GET "/events/{event}" => .status == "ENDED");
+
+    let ends =
+        json!({"saleEndDate": "2098-01-01T10:00:00Z", "deskSaleEndDate": "2098-01-01T12:00:00Z"});
+    http!(server, "organiser" PUT "/events/{event}/sale-end" with ends
+        => .status == "ON_SALE", .deskSaleEndDate == "2098-01-01T12:00:00Z");
+    let seat = &server.seats(&event.to_string()).await[0];
+    http!(server, "alice" POST "/bookings" {"eventId": event.to_string(), "seatIds": [seat]} => 201);
 }
 
 #[tokio::test]

@@ -25,7 +25,9 @@ const ADDRESS: &str = "bert@example.com";
 async fn friend_who_is_added_again_after_finalising_is_the_same_user() {
     for version in [ClusterVersion::V1, ClusterVersion::V2] {
         let cluster = Cluster::at_version(version);
-        let friend = cluster.add_friend(TICKET, 0, SENDER, ADDRESS).await.unwrap();
+        let name = stored_texts::friend_name(TICKET, 0, SENDER, ADDRESS);
+        let friend = user_id_for_email(&name);
+        cluster.register_user(friend, User::named(&name), friend, request_key()).await.unwrap();
 
         cluster.finalize().await;
 

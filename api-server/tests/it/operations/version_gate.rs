@@ -105,7 +105,7 @@ async fn server_waits_below_the_minimum_and_starts_after_the_raise() {
     let cluster = Cluster::at_version(OLD);
     let mut gate = VersionGate::new(&cluster);
 
-    check_waits_for(&mut gate, cluster.finalize()).await;
+    Box::pin(check_waits_for(&mut gate, cluster.finalize())).await;
 
     assert_eq!(gate.check_silent_shards().await, Ok(()));
 }

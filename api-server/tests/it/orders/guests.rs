@@ -153,6 +153,11 @@ async fn rate_limited_guest_keeps_existing_hold() {
     http!(server, token_in(held) GET "/bookings/{held}" => .status == "PENDING");
 }
 
+/// Returns the fields of the checkout's form. The address is encoded already.
+fn payment_by(email: &str) -> String {
+    format!("email={email}&name=Bea&method=pm_card_visa")
+}
+
 #[tokio::test]
 async fn shop_holds_seats_before_asking_for_buyer() {
     let (server, event, seats) = Server::with_seats().await;
@@ -165,10 +170,9 @@ async fn shop_holds_seats_before_asking_for_buyer() {
     let checkout = http!(browser, GET booking
         => has ["Where should we send your tickets?", "pm_card_visa", "id=\"countdown\""]);
     http!(browser, POST "{booking}/pay" from checkout with "method=pm_card_visa" => 422);
-    http!(browser, POST "{booking}/buyer" from checkout with "email=bea%40example&name=Bea" => 422);
-    http!(browser, POST "{booking}/buyer" from checkout with "email=bea%40example.org&name=Bea" => redirects booking);
-    let checkout = http!(browser, GET booking => has "bea@example.org");
-    http!(browser, POST "{booking}/pay" from checkout with "method=pm_card_visa" => redirects booking);
+    let (mistyped, correct) = (payment_by("bea%40example"), payment_by("bea%40example.org"));
+    http!(browser, POST "{booking}/pay" from checkout with mistyped => 422);
+    http!(browser, POST "{booking}/pay" from checkout with correct => redirects booking);
     http!(browser, GET booking => text counts {"data:image/png": 1});
     // Nobody else can open the booking, signed in or not.
     let mut other = Browser::new(&server);
@@ -190,11 +194,11 @@ async fn a_guest_who_holds_places_of_two_events_can_buy_both() {
     }
     for booking in &bookings {
         let checkout = http!(browser, GET booking => has "Where should we send your tickets?");
-        let buyer = "email=bea%40example.org&name=Bea";
-        http!(browser, POST "{booking}/buyer" from checkout with buyer => redirects *booking);
+        let payment = payment_by("bea%40example.org");
+        http!(browser, POST "{booking}/pay" from checkout with payment => redirects *booking);
     }
     for booking in &bookings {
-        http!(browser, GET booking => has "bea@example.org");
+        http!(browser, GET booking => has "bea@example.org", text counts {"data:image/png": 1});
     }
 }
 

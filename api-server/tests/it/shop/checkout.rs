@@ -398,7 +398,8 @@ async fn payment_that_another_tab_has_just_begun_for_other_seats_is_not_joined()
         let checkout = quick.checkout("1").await;
         quick.pay(&checkout, bank).await
     };
-    check!(overtaken(&server, slow.pay(&checkout, bank), other).await => 409, has "Your order has changed");
+    let paying = Box::pin(slow.pay(&checkout, bank));
+    check!(overtaken(&server, paying, Box::pin(other)).await => 409, has "Your order has changed");
 }
 
 #[tokio::test]

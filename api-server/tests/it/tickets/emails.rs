@@ -1,7 +1,6 @@
 //! Emails that carry tickets, and their link that needs no password.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use api_documents::tickets;
 use rowlock_client::types::RequestKey;

@@ -62,7 +62,7 @@ pub struct Event {
 
 impl Event {
     /// Returns an id that depends only on the name, the start, the venue and the owner, so that no repeated import
-    /// creates the event twice. Released programs derive the same id: the hashed parts must never change.
+    /// creates the event twice. Stored events have these ids, so the hashed parts must never change.
     pub fn id(&self, venue: VenueId, organisation: Option<OrganisationId>) -> EventId {
         let source = format!("season {} {} {}", self.day, self.time, self.name);
         let (venue, organisation) = (venue.to_bytes(), organisation.map(|id| id.to_bytes()));

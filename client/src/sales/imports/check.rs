@@ -43,7 +43,6 @@ fn refused(code: ErrorCode, detail: &str) -> Error {
     })
 }
 
-#[doc(hidden)]
 impl Client {
     /// Finds every reason why the file can't be imported now, and adds it to the file's problems. Changes nothing in
     /// the cluster. Fails if the event takes no imports at all.
@@ -273,7 +272,7 @@ const AREA_FULL: &str = "the standing area has no place left for this ticket";
 const SEAT_KEPT: &str =
     "this seat is blocked, or kept for a channel; pause the sale, and free the seat first";
 
-/// True if the earlier import has only the end of the buyer's name. Released versions could miss a column of first names.
+/// True if the earlier import has only the end of the buyer's name. A stored import may have missed a column of first names.
 fn lacked_first_name(entry: &Entry, earlier: &EarlierImport) -> bool {
     let Some(mut buyer) = entry.order.buyer.clone() else { return false };
     while let Some((_, rest)) = buyer.name.split_once(' ') {

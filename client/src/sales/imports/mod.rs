@@ -189,7 +189,6 @@ impl Import {
     }
 }
 
-#[doc(hidden)]
 impl Client {
     /// Imports the next batch of a checked file, with at most `orders_max` orders. Returns false if nothing was left to
     /// send. Orders that the shard refuses are added to the file's problems.

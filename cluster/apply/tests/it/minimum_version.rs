@@ -3,7 +3,7 @@
 use rowlock_cluster_apply::facts::Reason;
 use rowlock_cluster_apply::package::Release;
 use rowlock_cluster_apply::plan::{Refusal, Step};
-use rowlock_cluster_init::Service::Api;
+use rowlock_cluster_init::Service::{Api, Backup};
 
 use crate::fixture::{NODE, Shop};
 
@@ -126,7 +126,7 @@ fn machines_before_the_previous_release_are_upgraded_only_once_all_their_service
     assert_eq!(shop.refusal(), too_old("c"), "its backup service runs");
 
     // The API servers follow once the nodes answer, and have been raised.
-    stop_all(&mut shop, "c");
+    shop.stop("c", Backup);
     shop.expect(
         "install-package a, start a node, install-package b, start b node,
          install-package c, start c node, start c backup,

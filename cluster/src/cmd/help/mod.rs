@@ -1,6 +1,4 @@
 //! The layout of the help: commands under headings, global flags apart, and the examples of `examples.txt`.
-//!
-//! Invariant: a heading of commands ends with "commands", by which `scripts/system/compat` finds them.
 
 pub mod completion;
 pub mod guesses;

@@ -133,7 +133,7 @@ async fn encrypted_bucket_restores_the_second_before_a_cancellation() {
     };
     sell(0).await;
     let created = operator.json(&[&["backup", "create"], &to_bucket[..]].concat());
-    assert_eq!(created["format"], 2, "earlier versions refuse it");
+    assert_eq!(created["format"], 2);
     operator
         .refused(&["backup", "create", location, "--data", &old], &["would add unencrypted data"]);
     let archiver = operator.spawn(&[&["backup", "archive"], &to_bucket[..]].concat());

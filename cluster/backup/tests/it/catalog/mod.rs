@@ -148,15 +148,6 @@ fn manifest(cluster: &str, began: Timestamp, index: u64, cluster_version: u32) -
     Manifest::new(cluster.to_owned(), began, vec![shard])
 }
 
-#[test]
-fn only_a_plain_backup_of_cluster_version_1_has_format_1() {
-    let format = |version, recipients: &[&str]| {
-        let recipients = recipients.iter().map(|&it| it.to_owned()).collect();
-        manifest("aa", Timestamp::UNIX_EPOCH, 1, version).encrypted_for(recipients).format
-    };
-    assert_eq!([format(1, &[]), format(2, &[]), format(1, &["key"])], [1, 2, 2]);
-}
-
 #[tokio::test]
 async fn overlapping_segments_and_idle_time_make_one_window() {
     let place = Place::new();

@@ -187,13 +187,14 @@ impl Reconciler {
             ChangeKind::PaymentFailed { booking, .. } | ChangeKind::SeatsSold { booking, .. } => {
                 self.lock_backlog().remove(*booking);
             }
-            ChangeKind::RefundSettled { booking, .. } => {
-                // Another server or a clerk has settled it, and the next check may be an hour away.
-                if self.lock_backlog().waits_for_refund(*booking) {
-                    self.schedule_check(*booking, ROUND_INTERVAL);
-                }
+            // Another server or a clerk has settled it, and the next check may be an hour away.
+            ChangeKind::RefundSettled { booking, .. }
+                if self.lock_backlog().waits_for_refund(*booking) =>
+            {
+                self.schedule_check(*booking, ROUND_INTERVAL);
             }
             ChangeKind::EventChanged { .. }
+            | ChangeKind::RefundSettled { .. }
             | ChangeKind::SeatsHeld { .. }
             | ChangeKind::SeatsReturned(_)
             | ChangeKind::HoldsExpired(_)
