@@ -155,7 +155,9 @@ async fn check_first_answer(client: &Client, shard: ShardId) -> Result<(), OldSh
 fn log(obstacle: Obstacle) {
     match obstacle {
         Obstacle::Old(old) => tracing::warn!("waiting to start: {old}"),
-        Obstacle::Silence => tracing::info!("waiting to start: no shard of the cluster answers"),
+        Obstacle::Silence => {
+            tracing::info!("waiting to start: no shard of the cluster answers, or it is sealed")
+        }
     }
 }
 

@@ -5,7 +5,7 @@
 
 use std::str::FromStr;
 
-use encoding_rs::{MACINTOSH, UTF_8, WINDOWS_1250, WINDOWS_1251, WINDOWS_1252};
+use encoding_rs::{ISO_2022_JP, MACINTOSH, UTF_8, WINDOWS_1250, WINDOWS_1251, WINDOWS_1252};
 
 use super::PlanErrors;
 
@@ -49,6 +49,19 @@ pub fn decode(bytes: &[u8], encoding: Option<Encoding>) -> Result<String, PlanEr
                     --encoding utf-16le (over HTTP: encoding=utf-16le), or save the file as UTF-8";
         return Err(PlanErrors::one(line_after(&text.as_bytes()[..at]), what));
     }
+
+    // Almost any bytes are valid in an encoding such as windows-1252, so a wrong name would damage the letters silently.
+    // A file that really has such an encoding is practically never valid UTF-8 too, except in the 7-bit ISO-2022-JP.
+    if ![UTF_8, ISO_2022_JP].contains(&used)
+        && str::from_utf8(bytes).is_ok_and(|as_utf8| as_utf8 != text && !as_utf8.contains('\0'))
+    {
+        let what = format!(
+            "the text is UTF-8, and not {} as --encoding (over HTTP: encoding or charset) says; name utf-8 instead",
+            used.name()
+        );
+        return Err(PlanErrors::one("", what));
+    }
+
     if has_errors && used == UTF_8 {
         return Err(invalid_utf8_error(bytes));
     }

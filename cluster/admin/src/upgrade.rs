@@ -228,6 +228,11 @@ impl Survey {
 
     /// Returns the stage in words, with the next step.
     pub fn advice(&self) -> String {
+        if self.is_sealed && self.stage != Stage::Finalized {
+            return "The cluster is sealed, so it sells nothing, and its version can't be raised: see rowctl doctor."
+                .to_owned();
+        }
+
         let minimum = self.minimum_version;
         let fault = if self.below_minimum {
             format!(
@@ -430,6 +435,7 @@ pub async fn finalize(context: &Context, yes: bool) -> anyhow::Result<Finalized>
     }
 
     let target = survey.target_version;
+    anyhow::ensure!(!survey.is_sealed, "can't finalise a sealed cluster: see rowctl doctor");
     anyhow::ensure!(
         survey.obstacles.is_empty(),
         "can't finalise cluster version {target}; nothing was changed:\n  {}",

@@ -179,6 +179,7 @@ pub async fn run(
     let Some(started) = started.transpose()? else { return interrupted(context).await };
     drop(plain);
     if let Ok(survey) = Survey::take(&context.endpoints()?).await
+        && !survey.is_sealed
         && matches!(survey.stage, Stage::Ready | Stage::Finalizing)
     {
         context.reporter.note(&format!(

@@ -163,6 +163,16 @@ fn file_that_cannot_be_decoded_is_refused_with_the_cause() {
 }
 
 #[test]
+fn utf8_under_another_name_is_refused_unless_it_reads_the_same() {
+    for name in ["windows-1252", "iso-8859-1", "us-ascii", "utf-16", "shift_jis"] {
+        let error = decode("Name\nÄnn Berg\n".as_bytes(), named(name)).expect_err(name).to_string();
+        assert!(error.starts_with("the text is UTF-8, and not"), "{error}");
+    }
+
+    assert_eq!(decode(b"Name\nAnn Berg\n", named("iso-8859-1")).unwrap(), "Name\nAnn Berg\n");
+}
+
+#[test]
 fn table_that_its_sender_has_decoded_wrongly_is_refused_with_the_cause() {
     for Sample { table, import, .. } in SAMPLES {
         for (file, start) in [

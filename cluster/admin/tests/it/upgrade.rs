@@ -107,4 +107,5 @@ fn only_a_seal_or_a_node_without_the_minimum_keeps_the_raise_from_being_tried() 
 
     let sealed = Survey { is_sealed: true, ..survey([upgraded; 2]) };
     assert!(minimum::obstacle(&sealed).unwrap().contains("sealed"));
+    assert!(!sealed.advice().contains("upgrade finalize"), "{}", sealed.advice());
 }
