@@ -88,7 +88,8 @@ async fn buyer_gives_an_address_in_the_shop() {
     let mut browser = Browser::new(&server);
     let booking = pages::held(&mut browser, &event).await;
     let page = http!(browser, GET booking);
-    let fields = "name=Example+Ltd&address=1+Road%0D%0ATown&method=pm_card_visa";
+    let fields =
+        "email=ann%40example.org&name=Example+Ltd&address=1+Road%0D%0ATown&method=pm_card_visa";
     http!(browser, POST "{booking}/pay" from page with fields => redirects booking);
     let id = booking.strip_prefix("/bookings/").unwrap();
     check!(text(&server, id, "").await => has "Buyer|Example Ltd|1 Road|Town|");
