@@ -76,10 +76,11 @@ async fn stored_sale_that_ended_under_version_1_can_be_reopened() {
     let server = Server::resumed(cluster, "");
     http!(server, "organiser" GET "/events/{event}" => .status == "ENDED");
 
-    let ends =
-        json!({"saleEndDate": "2098-01-01T10:00:00Z", "deskSaleEndDate": "2098-01-01T12:00:00Z"});
-    http!(server, "organiser" PUT "/events/{event}/sale-end" with ends
+    let path = format!("/events/{event}/sale-end");
+    http!(server, "organiser" PUT path {"saleEndDate": "2098-01-01T10:00:00Z"} => .status == "ON_SALE");
+    http!(server, "organiser" PUT path {"deskSaleEndDate": "2098-01-01T12:00:00Z"}
         => .status == "ON_SALE", .deskSaleEndDate == "2098-01-01T12:00:00Z");
+
     let seat = &server.seats(&event.to_string()).await[0];
     http!(server, "alice" POST "/bookings" {"eventId": event.to_string(), "seatIds": [seat]} => 201);
 }
