@@ -29,6 +29,7 @@ use crate::doors::old_barcodes::{self, Resolved};
 use crate::identity::caller::Caller;
 use crate::layout::SeatLabel;
 use crate::money::payment::after_restore;
+use crate::operations;
 use crate::purchase::apply_to_date;
 use crate::request::Request;
 use crate::tickets::printed::code_payload;
@@ -223,7 +224,7 @@ async fn earlier_scans(
 
 async fn admit(call: &Call, scan: DoorScan<'_>) -> Result<StaffTicket, Problem> {
     let Call { app, caller, request } = call;
-    let (Payload { ticket: id, version, .. }, booking) = resolve_scan(call, scan).await?;
+    let (Payload { ticket: id, version, .. }, booking) = resolve_scan(call, scan, Way::In).await?;
 
     // Until cluster version 5 is in force, the cluster would admit a ticket whose whole price was charged back.
     if is_voided_by_chargeback(&booking) {
@@ -343,14 +344,21 @@ async fn exit_ms(
     Ok(if has_days { seen_ms } else { admitted_ms })
 }
 
+/// Returns the version of the code with which a ticket's visitor came in, if it was replaced while they were inside.
+async fn entry_version(app: &App, booking: BookingId, ticket: TicketId) -> Result<Option<u32>, Error> {
+    Ok(app.inventory.order(booking).await?.value.access.entry_version(ticket.item().into()))
+}
+
 async fn check_out(
     call: &Call,
     scan: DoorScan<'_>,
     seen_ms: Option<u64>,
 ) -> Result<StaffTicket, Problem> {
     let Call { app, caller, request } = call;
-    let (Payload { ticket: id, version, .. }, booking) = resolve_scan(call, scan).await?;
-    if Ticket::find_stored(&booking, id).is_some_and(|it| it.place.version() != version) {
+    let (Payload { ticket: id, version, .. }, booking) = resolve_scan(call, scan, Way::Out).await?;
+    if Ticket::find_stored(&booking, id).is_some_and(|it| it.place.version() != version)
+        && Box::pin(entry_version(app, booking.id, id)).await? != Some(version)
+    {
         return Err(Box::pin(replaced_problem(app, id, version)).await);
     }
     let seen_ms = match seen_ms {
@@ -395,9 +403,16 @@ pub async fn undo(
         return Box::pin(repeat_or_refuse_undo(call, booking.id, id)).await;
     }
 
-    let undone =
-        app.inventory.unredeem_ticket(booking.id, id.item().into(), caller.user, request.key());
-    let booking = match undone.await {
+    // The cluster checks the scan again, since another may have admitted the ticket meanwhile. It can't until the upgrade
+    // is finalised.
+    let (place, by, key) = (id.item().into(), caller.user, request.key());
+    let undone = match scan_id.map(|scan_id| Request::of_scan(&caller.subject, scan_id).key()) {
+        Some(scan) if operations::is_available(app, id.slot()).await? => {
+            app.inventory.undo_admission(booking.id, place, scan, by, key).await
+        }
+        Some(_) | None => app.inventory.unredeem_ticket(booking.id, place, by, key).await,
+    };
+    let booking = match undone {
         Ok(undone) => undone,
         // The refusal may only mean that another server has just applied this same request.
         Err(refused) => {
@@ -468,18 +483,41 @@ pub(super) fn names_old_seat(stub: &Payload, booking: &Booking) -> bool {
         .is_some_and(|it| it.place.kind.seat_in_code() != stub.seat)
 }
 
+/// The direction in which a visitor passes the door.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Way {
+    In,
+    Out,
+}
+
+/// Returns the version that a refused season card stands for at an exit. It has one if it ended while its visitor was inside.
+async fn exit_version(app: &App, card: &KnownCard, way: Way) -> Result<Option<u32>, Error> {
+    let has_ended = matches!(card.refusal, Some(CardRefusal::Replaced | CardRefusal::Ended));
+    if way == Way::In || !has_ended {
+        return Ok(None);
+    }
+    entry_version(app, card.booking, card.ticket).await
+}
+
 /// Returns the scanned ticket and its booking. Refuses tickets for another event.
-async fn resolve_scan(call: &Call, scan: DoorScan<'_>) -> Result<(Payload, Booking), Problem> {
+async fn resolve_scan(
+    call: &Call,
+    scan: DoorScan<'_>,
+    way: Way,
+) -> Result<(Payload, Booking), Problem> {
     let Call { app, caller, .. } = call;
     let expected = scan.expected_event(caller);
     let event_id = expected.as_deref();
     let mut may_have_followed = matches!(scan.ticket, Presented::BookingReference(_));
     let stub = match scan.ticket {
         Presented::Code { code, looks_like_card } => {
-            let found = ticket_by_code(app, caller, code, looks_like_card, event_id).await?;
+            let mut found = ticket_by_code(app, caller, code, looks_like_card, event_id).await?;
             if let Some(card) = &found.card {
                 if let Some(refusal) = &card.refusal {
-                    return Err(Box::pin(card_problem(app, card, refusal)).await);
+                    match Box::pin(exit_version(app, card, way)).await? {
+                        Some(version) => found.payload.version = version,
+                        None => return Err(Box::pin(card_problem(app, card, refusal)).await),
+                    }
                 }
                 may_have_followed = card.may_have_followed;
             }

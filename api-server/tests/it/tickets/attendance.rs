@@ -44,6 +44,28 @@ impl Evening {
 }
 
 #[tokio::test]
+async fn p7_undo_leaves_an_admission_that_follows_its_check() {
+    let evening = Evening::new().await;
+    let server = &evening.server;
+    let undo = format!("/tickets/{}/unredeem?scanId=first", evening.ticket(0, "ticketId"));
+    evening.scan("redeem", 0, "first").await;
+
+    let gate = crate::crash_points::CrashPoint::new(0);
+    *server.cluster.faults.before_command.lock().unwrap() = Some(gate.clone());
+    let come_back = async {
+        gate.stopped().await;
+        *server.cluster.faults.before_command.lock().unwrap() = None;
+        evening.scan("leave", 0, "out").await;
+        evening.scan("redeem", 0, "second").await;
+        gate.open();
+    };
+    let (undone, ()) = tokio::join!(async { http!(server, "door" POST undo) }, come_back);
+
+    check!(undone => 409 "ticket-redeemed");
+    assert_eq!(evening.counts().await, (1, 1));
+}
+
+#[tokio::test]
 async fn p7_undo_that_names_a_scan_ends_no_other_admission() {
     let evening = Evening::new().await;
     let (server, event) = (&evening.server, &evening.event);

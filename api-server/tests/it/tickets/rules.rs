@@ -97,7 +97,9 @@ async fn take(core: &Cluster, step: Step, ticket: Ticket<'_>, choice: bool) -> R
             core.redeem_ticket(id, place, version, "North", CLUSTER, key).await.map(drop)
         }
         Step::Try(Action::Send | Action::Transfer) => {
-            let to = if choice { UserId(77) } else { booking.user };
+            // A friend's transfer to themselves is allowed whatever the ticket's state is, so it is no case of these actions.
+            let friend = UserId(if ticket.holder() == UserId(77) { 78 } else { 77 });
+            let to = if choice { friend } else { booking.user };
             core.transfer_ticket(id, place, version, to, ticket.holder(), key).await.map(drop)
         }
         Step::Try(Action::Return) => {

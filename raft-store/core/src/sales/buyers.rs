@@ -12,6 +12,9 @@
 //! - A guest deletes the address, to buy again: its hash stays as a note until the event is archived.
 //! - Tickets went to a wrong address: they get new codes when it is corrected, also if it was deleted in between.
 //! - A chargeback or a review bars them just then: from version 4 on they get new codes too, since the bar can be lifted.
+//! - Their reader is inside: from version 5 on that code is replaced too, or it would admit again after a check-out.
+//! - A program changes one booking of several: from version 5 on that is refused, since the others would keep the old
+//!   address, codes and cards. `purchase_changes.rs` has the way for them. A buyer can always be deleted.
 //! - Their reader has sent them on: a seller recalls them in the same command, so that none can be sent in between.
 //!
 //! Invariant: every buyer and every note belongs to a booking that has not been garbage-collected.
@@ -20,6 +23,7 @@ use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, UserId};
 use rowlock_types::access::{Correction, ReplacementCause};
+use rowlock_types::moves::MoveState;
 use rowlock_types::{Answer, Buyer, BuyerRules, Refusal, Reply, SYSTEM};
 
 use crate::events::buyers::{AddressKey, AddressNote, RULES_BLOCK};
@@ -50,7 +54,7 @@ pub(super) struct BuyerChange<'a> {
     pub codes: Codes,
 }
 
-/// What a change of the buyer does to the unused tickets.
+/// What a change of the buyer does to the tickets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Codes {
     /// The buyer's codes are replaced if their email address is.
@@ -58,6 +62,16 @@ pub(super) enum Codes {
     Keep,
     /// The buyer's codes are replaced.
     Renew,
+    Recall,
+}
+
+/// What a renewal of the buyer's codes does to the tickets that others hold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum SentTickets {
+    Keep,
+    /// They get new codes, and stay with their holders.
+    Renew,
+    /// They get new codes, and return to the buyer.
     Recall,
 }
 
@@ -120,6 +134,12 @@ impl Context<'_> {
         require(principal != SYSTEM || is_desk_sale || had_buyer, ErrorCode::NotAllowed)?;
         require(is_desk_sale || correction != Some(Correction::KeepCodes), ErrorCode::NotAllowed)?;
 
+        // The checkout repeats the buyer that a booking has, also after the sale.
+        let is_new_buyer = buyer.is_some() && buyer != self.event.buyers.get(seq);
+        if is_new_buyer || correction.is_some() {
+            self.check_whole_purchase(booking)?;
+        }
+
         let codes = match correction {
             None => Codes::FollowAddress,
             Some(Correction::RecallTickets) => Codes::Recall,
@@ -127,6 +147,22 @@ impl Context<'_> {
         };
         if self.replace_buyer(id, BuyerChange { buyer, codes })? && !keeps_cards {
             self.end_all_cards(seq);
+        }
+        Ok(())
+    }
+
+    /// Refuses to change the buyer or the codes of a sold booking that is only a part of its purchase.
+    pub(crate) fn check_whole_purchase(&self, booking: &Booking) -> Result<(), Refusal> {
+        let has_links = booking.season().is_some()
+            || booking.combined().is_some()
+            || booking.incoming_move().is_some()
+            || booking.moves().iter().any(|known| known.state == MoveState::Done);
+        let is_part = booking.state().was_sold() && has_links;
+
+        if is_part && self.outbox.rules().purchase_changes_as_whole() {
+            let detail = "the booking's purchase has other bookings, which must change with it; use PUT \
+                          /bookings/{bookingId}/buyer or POST /bookings/{bookingId}/new-codes of an API server";
+            return Err(Refusal { detail: detail.to_owned(), ..Refusal::of(ErrorCode::NotAllowed) });
         }
         Ok(())
     }
@@ -168,7 +204,8 @@ impl Context<'_> {
             } else {
                 ReplacementCause::Renewed
             };
-            self.renew_codes(id, cause, recalls)?;
+            let sent = if recalls { SentTickets::Recall } else { SentTickets::Keep };
+            self.renew_codes(id, cause, sent)?;
         }
 
         // Links are derived from the address, so an old link would otherwise work again if its address came back, and
@@ -218,34 +255,44 @@ impl Context<'_> {
         Ok(is_replaced)
     }
 
-    /// Gives new codes to the buyer's unused tickets and, if it `recalls`, to those of others. The feed shows each as a
-    /// transfer to the buyer. The caller must end the season cards.
+    /// Gives new codes to the buyer's tickets. The feed shows each as a transfer. The caller must end the season cards.
     pub(super) fn renew_codes(
         &mut self,
         id: BookingId,
         cause: ReplacementCause,
-        recalls: bool,
+        sent: SentTickets,
     ) -> Result<(), Refusal> {
         let booking = self.event.find_booking(id)?;
         let owner = booking.user;
 
-        let needs_code = |place: u32| match self.outbox.rules().renews_codes_of_barred_tickets() {
-            true => self.may_still_admit(booking, place),
-            false => self.check_ticket_unused(id, place).is_ok(),
+        let rules = self.outbox.rules();
+        let needs_code = |place: u32| {
+            if rules.renews_every_code() {
+                self.has_code(booking, place)
+            } else if rules.renews_codes_of_barred_tickets() {
+                self.may_still_admit(booking, place)
+            } else {
+                self.check_ticket_unused(id, place).is_ok()
+            }
         };
         let renewal_of = |place: u32| {
             let ticket = booking.extras.as_ref().and_then(|extras| extras.tickets.get(&place));
-            let is_own =
-                ticket.and_then(|ticket| ticket.holder).is_none_or(|holder| holder == owner);
-            let cause = if is_own { cause } else { ReplacementCause::Recalled };
-            let is_due = (is_own || recalls) && needs_code(place);
+            let holder = ticket.and_then(|ticket| ticket.holder).unwrap_or(owner);
+            let (to, cause) = match sent {
+                _ if holder == owner => (owner, cause),
+                SentTickets::Keep => return None,
+                SentTickets::Renew => (holder, cause),
+                SentTickets::Recall => (owner, ReplacementCause::Recalled),
+            };
+
             let version = ticket.map_or(0, |ticket| ticket.version);
-            is_due.then_some((place, version, cause))
+            needs_code(place).then_some((place, version, to, cause))
         };
 
         let renewals: Vec<_> = (0..booking.place_count()).filter_map(renewal_of).collect();
-        for (place, version, cause) in renewals {
-            self.replace_code((id, place), version, owner, cause);
+        for (place, version, to, cause) in renewals {
+            self.note_entry_code(id, place);
+            self.replace_code((id, place), version, to, cause);
         }
         Ok(())
     }

@@ -1,8 +1,13 @@
 //! Changes of a purchase's buyer or codes, whose bookings lie in several shards. From cluster version 4 on.
 //!
+//! An operation whose subject is the purchase's root decides a change, and sends `FollowChange` to each booking. That
+//! applies buyer, codes, links and cards together, and raises the booking's epoch to that of the change.
+//!
+//! Release 0.3.0 has no operations, and stores the change on the root instead. Its logs and its unfinished changes need
+//! these commands:
+//!
 //! ```text
 //! root  BeginChange n     decides: stores the change, if no other is pending and the root's epoch is as it was read
-//! each  FollowChange n    applies it: buyer, codes, links and cards together. The booking's epoch becomes n
 //! root  FinishChange n    removes it, once a new reading of the purchase shows no booking below n
 //! ```
 //!
@@ -29,7 +34,7 @@ use rowlock_types::access::ReplacementCause;
 use rowlock_types::purchases::{ChangeAction, NewCard, PendingChange};
 use rowlock_types::{Answer, Buyer, ChangeKind, Refusal, invalid};
 
-use super::buyers::{BuyerChange, Codes};
+use super::buyers::{BuyerChange, Codes, SentTickets};
 use crate::events::context::Context;
 use crate::record_key::RecordKey;
 use crate::request::{refuse, require};
@@ -133,7 +138,9 @@ impl Context<'_> {
         let (buyer, codes) = match action {
             ChangeAction::Skip | ChangeAction::Unspecified => return Ok(false),
             ChangeAction::NewCodes => {
-                self.renew_codes(id, ReplacementCause::Renewed, false)?;
+                let reaches_all = self.outbox.rules().renews_every_code();
+                let sent = if reaches_all { SentTickets::Renew } else { SentTickets::Keep };
+                self.renew_codes(id, ReplacementCause::Renewed, sent)?;
                 self.end_links(id.locator().seq(), Some(self.outbox.key));
                 return Ok(true);
             }

@@ -7,6 +7,7 @@
 //!   buyer could transfer it away and back, and return a used pass.
 //! - The same scan arrives twice: its idempotency key identifies the retry, even if the scan was undone since (P4).
 //! - A code was copied before the ticket was transferred: its version is refused.
+//! - An undo arrives after its admission has ended, and another has begun: if it names its scan, it is refused.
 //! - The place was refunded, its ticket voided, or the event cancelled: there is no ticket any more.
 //! - The payment is not captured yet, or was charged back: the ticket is refused until that changes.
 //! - The order awaits a fraud review (`risk.rs`): the ticket is refused until then.
@@ -69,12 +70,17 @@ impl Context<'_> {
         self.check_unused(id, place, &ticket)
     }
 
-    /// True if an unused ticket is valid, or may become so again: when a chargeback is reversed, or a review ends.
-    pub(crate) fn may_still_admit(&self, booking: &Booking, place: u32) -> bool {
+    /// True if a ticket is valid, or may become so again: when a chargeback is reversed, or a review ends.
+    pub(crate) fn has_code(&self, booking: &Booking, place: u32) -> bool {
         booking.state() == BookingState::Confirmed
             && self.event.state != EventState::Cancelled
             && !booking.is_gone(place)
             && self.event.doors.void(booking.seq(), place).is_none()
+    }
+
+    /// Like [`Self::has_code`], for a ticket whose visitor is not inside.
+    pub(crate) fn may_still_admit(&self, booking: &Booking, place: u32) -> bool {
+        self.has_code(booking, place)
             && self.check_unused(booking.id, place, &ticket_of(booking, place)).is_ok()
     }
 
@@ -120,7 +126,10 @@ impl Context<'_> {
         version: u32,
         to: UserId,
     ) -> Answer {
-        let Valid { seq, buyer, ticket } = self.valid_ticket(id, place)?;
+        // Whoever was sent a ticket can replace its code even while it is in use or barred, as its buyer can.
+        let sent = self.ticket_sent_to(to, id, place);
+        let is_unconditional = sent.is_some();
+        let Valid { seq, buyer, ticket } = sent.map_or_else(|| self.valid_ticket(id, place), Ok)?;
         let holder = ticket.holder.unwrap_or(buyer);
 
         // Versions skip ahead after a restore, so the one before the present is not always lower by one.
@@ -136,21 +145,59 @@ impl Context<'_> {
         if ticket.version != version {
             return refuse(ErrorCode::TicketReplaced);
         }
-        self.check_unused(id, place, &ticket)?;
-        if let Some(visit) = self.event.doors.visit(seq, place) {
+        if is_unconditional {
+            self.note_entry_code(id, place);
+        } else {
+            self.check_transferable(id, place, &ticket)?;
+        }
+
+        let ends_links = to == holder && holder == buyer;
+        if ends_links {
+            self.check_whole_purchase(self.event.find_booking(id)?)?;
+        }
+
+        let cause =
+            if to == holder { ReplacementCause::Renewed } else { ReplacementCause::Transferred };
+        self.replace_code((id, place), version, to, cause);
+        if ends_links {
+            self.end_links(seq, Some(self.outbox.key));
+            self.end_card_of(seq, place);
+        }
+        self.booking_answer(id)
+    }
+
+    /// Returns a ticket with a code, if `holder` has it and is not its buyer.
+    fn ticket_sent_to(&self, holder: UserId, id: BookingId, place: u32) -> Option<Valid> {
+        let booking = self.event.find_booking(id).ok()?;
+        let ticket = ticket_of(booking, place);
+
+        let is_sent = ticket.holder == Some(holder) && holder != booking.user;
+        (self.outbox.rules().renews_every_code() && is_sent && self.has_code(booking, place))
+            .then(|| Valid { seq: booking.seq(), buyer: booking.user, ticket })
+    }
+
+    fn check_transferable(&self, id: BookingId, place: u32, ticket: &Ticket) -> Result<(), Refusal> {
+        self.check_unused(id, place, ticket)?;
+        if let Some(visit) = self.event.doors.visit(id.locator().seq(), place) {
             // A visitor who has left can't give the rest of the day to somebody else.
             let (door, at_ms) = (visit.door.clone(), visit.entered_ms);
             let redeemed = Some(Redeemed { door, at_ms, key: RequestKey(0) });
             self.check_unused(id, place, &Ticket { redeemed, ..Ticket::default() })?;
         }
-        let cause =
-            if to == holder { ReplacementCause::Renewed } else { ReplacementCause::Transferred };
-        self.replace_code((id, place), version, to, cause);
-        if to == holder && holder == buyer {
-            self.end_links(seq, Some(self.outbox.key));
-            self.end_card_of(seq, place);
+        Ok(())
+    }
+
+    /// Remembers the code with which a visitor came in, so that they can leave with it. Call it before that code is
+    /// replaced.
+    pub(crate) fn note_entry_code(&mut self, id: BookingId, place: u32) {
+        let Ok(booking) = self.event.find_booking(id) else { return };
+        let (seq, ticket) = (booking.seq(), ticket_of(booking, place));
+
+        if ticket.redeemed.is_some() && self.outbox.rules().renews_every_code() {
+            self.change_door_note(seq, place, |note| {
+                note.entry_version.get_or_insert(ticket.version);
+            });
         }
-        self.booking_answer(id)
     }
 
     pub(crate) fn redeem_ticket(
@@ -188,7 +235,14 @@ impl Context<'_> {
         self.booking_answer(id)
     }
 
-    pub(crate) fn unredeem_ticket(&mut self, key: RequestKey, id: BookingId, place: u32) -> Answer {
+    /// Undoes the ticket's admission. With `scan`, it must be the one that this scan has made.
+    pub(crate) fn unredeem_ticket(
+        &mut self,
+        key: RequestKey,
+        id: BookingId,
+        place: u32,
+        scan: Option<RequestKey>,
+    ) -> Answer {
         // This is a retry. Another scan may have redeemed the ticket since, and the retry must not undo that scan.
         if self.undone_redemptions(id, place).iter().any(|undone| undone.by == key) {
             return self.booking_answer(id);
@@ -197,6 +251,10 @@ impl Context<'_> {
         let Some(redeemed) = &ticket.redeemed else {
             return refuse(ErrorCode::TicketNotRedeemed);
         };
+        if scan.is_some_and(|scan| scan != redeemed.key) {
+            check_not_redeemed(&ticket)?;
+        }
+
         self.end_admission((id, place), redeemed, key);
         self.booking_answer(id)
     }
@@ -225,6 +283,7 @@ impl Context<'_> {
             extras.tickets.entry(place).or_default().redeemed = None;
         });
         self.note_undone(seq, place, Undone { scan: entry.key, by });
+        self.change_door_note(seq, place, |note| note.entry_version = None);
         self.outbox.note(ChangeKind::TicketUnredeemed { booking: id, place });
     }
 }
