@@ -1,34 +1,26 @@
 //! Corrects or erases the buyer of a purchase. `api_domain::purchase` decides which bookings that reaches.
 //!
-//! All bookings are checked before the first changes, since one may be over a limit, or have transfers off. The root of
-//! several paid bookings decides the change (`pending_changes`). A single booking, and those of an unpaid purchase, are
-//! changed one by one, and the code handles these failures:
-//! - A move is under way: it is finished first. One that begins meanwhile is found by a second reading at the end.
-//! - A shard does not answer: the buyer's emails wait for the repeat that changes the named booking, which comes last.
+//! All bookings are checked before the first changes, since one may have transfers off. An operation then changes them
+//! (`pending_changes`).
 
 use api_base::problem::Problem;
 use api_domain::owner::{Owner, StoredOrder, buyer_email};
-use api_domain::purchase::{BuyerChange, BuyerRequest, Purchase, PurchaseChange};
+use api_domain::purchase::{BuyerChange, BuyerRequest, Purchase};
 use rowlock_client::buyers::Correction;
-use rowlock_client::purchases::ChangeAction;
 use rowlock_client::types::{Booking, BookingState, Buyer};
 use rowlock_client::{Answered, Error, Position};
 use rowlock_proto::ErrorCode;
 
 use super::buyer_details::{check_subscriber_stays, of_account, require_email, set_guest_buyer};
-use super::buyer_notices::{Changed, ChangedDate};
 use super::corrections::Choice;
-use super::pending_changes::{self, current_purchase, decision};
-use super::personal_data::forget_replaced_offers;
+use super::pending_changes::{self, Source, decision, purchase_to_change};
 use crate::access::order::OrderAccess;
 use crate::access::{Permission, find, purchases};
 use crate::app::{App, Call};
 use crate::auth::orders;
 use crate::auth::person::plain_address;
 use crate::delivery::email_budget::BookingEmail;
-use crate::delivery::email_queue::Recipient;
 use crate::limits::rate_limit::{self, Policy};
-use crate::money::payment::unfinished::settled_purchase;
 use crate::purchase;
 use crate::seasons::renewal_reference;
 use crate::tickets::friends;
@@ -122,167 +114,56 @@ async fn change(
     is_staff: bool,
 ) -> Result<Answered<Booking>, Problem> {
     let app = &call.app;
-    let purchase = Box::pin(current_purchase(app, request.before.clone())).await?;
-    if !purchase.is_decided_by_root() {
-        return Box::pin(Progress::new(call, request, is_staff).run(purchase)).await;
+    let purchase = Box::pin(purchase_to_change(app, request.before.clone())).await?;
+    if Box::pin(pending_changes::earlier(call, &purchase)).await?.is_none() {
+        let request = BuyerRequest { before: purchase.named(), ..request };
+        Box::pin(check_and_change(call, &purchase, request, is_staff)).await?;
     }
 
-    if !purchase.has_begun(call.request.key()) {
-        let request = BuyerRequest { before: purchase.named(), ..request };
-        Box::pin(change_through_root(call, &purchase, request, is_staff)).await?;
-    }
     let named = app.inventory.booking(request.before.id).await;
     named.map_err(|error| Problem::from(error).after_side_effect())
 }
 
-async fn change_through_root(
+async fn check_and_change(
     call: &Call,
     purchase: &Purchase,
     request: BuyerRequest<'_>,
     is_staff: bool,
 ) -> Result<(), Problem> {
     let Call { app, caller, .. } = call;
-    if caller.order.is_some() && purchase.named().access.link_version != caller.link_version {
+    let actor = purchases::actor(app, caller, purchase, (Permission::Sell, is_staff)).await?;
+    let has_ended_link = actor.by_link && purchase.named().access.link_version != caller.link_version;
+    if has_ended_link || purchase.is_link_outdated(&actor) {
         return Err(orders::link_replaced());
     }
 
-    let actor = purchases::actor(app, caller, purchase, (Permission::Sell, is_staff)).await?;
-    let (parts, _) = purchase.change_buyer(&actor, request, &[]);
+    let parts = purchase.parts_of(&actor, request);
+    for part in &parts {
+        if let Some(buyer) = &part.buyer {
+            Box::pin(check(call, part, buyer)).await?;
+        }
+    }
+
     let key = call.request.key();
-    let begins = purchase.begin_buyer_change(&actor, request.buyer, &parts, decision(key));
-    let begins = begins.map_err(Error::Refused)?;
+    let plan = purchase.plan_buyer_change(&actor, request.buyer, &parts, decision(key));
+    let plan = plan.map_err(Error::Refused)?;
+    if matches!(parts.as_slice(), [only] if is_entry_before_sale(only)) {
+        return purchase::apply(app, purchase.change_unpaid(&plan), key).await.check();
+    }
 
-    Box::pin(prepare(call, &parts, true)).await?;
-    pending_changes::carry_out(app, purchase.root().id, begins, key).await?;
-
-    let completed = purchase::apply(app, PurchaseChange::after_recall(&parts), key).await;
-    completed.check().map_err(Problem::after_side_effect)
+    if let Some(part) = parts.iter().rfind(|part| sends_tickets(part)) {
+        Box::pin(count_email(app, part)).await?;
+    }
+    let event = purchase.named().event;
+    Box::pin(pending_changes::carry_out(app, (plan, Source::Request), event, key)).await.map(drop)
 }
 
-/// Checks all parts, and erases what a repeat could not find after the change: the queued emails of a buyer who is erased,
-/// and the offers that a season ticket has replaced. `is_first` is true once for each request.
-async fn prepare(call: &Call, parts: &[BuyerChange], is_first: bool) -> Result<(), Problem> {
-    for part in parts {
-        match &part.buyer {
-            Some(buyer) => Box::pin(check(call, part, buyer)).await?,
-            None => {
-                Box::pin(renewal_reference::erase(&call.app, &part.before)).await?;
-                call.app
-                    .email_queue
-                    .erase(&call.app.inventory, Recipient::Buyer(part.before.id))
-                    .await?
-            }
-        }
-    }
-
-    if let Some(part) = parts.iter().rfind(|part| is_first && sends_tickets(part)) {
-        Box::pin(count_email(&call.app, part)).await?;
-    }
-
-    for part in parts {
-        if !keeps_name_and_email(part) {
-            Box::pin(forget_replaced_offers(&call.app, &part.before)).await?;
-        }
-    }
-    Ok(())
-}
-
-fn keeps_name_and_email(part: &BuyerChange) -> bool {
-    let buyers = part.before.extras.buyer.as_deref().zip(part.buyer.as_ref());
-    buyers.is_some_and(|(old, new)| old.name == new.name && old.email == new.email)
-}
-
-/// A request that changes bookings one by one, and those that it has changed so far.
-struct Progress<'a> {
-    call: &'a Call,
-    request: BuyerRequest<'a>,
-    is_staff: bool,
-    done: Vec<BuyerChange>,
-    /// The booking of each part in `done`, as it is now.
-    after: Vec<Answered<Booking>>,
-}
-
-impl<'a> Progress<'a> {
-    const fn new(call: &'a Call, request: BuyerRequest<'a>, is_staff: bool) -> Self {
-        Self { call, request, is_staff, done: Vec::new(), after: Vec::new() }
-    }
-
-    /// Returns the named booking as it is afterwards.
-    async fn run(mut self, purchase: Purchase) -> Result<Answered<Booking>, Problem> {
-        let changed = Box::pin(self.change_all(purchase)).await;
-
-        // Whatever was changed is followed up, since a repeat no longer knows what it was before.
-        let listed = Box::pin(self.follow_up()).await;
-
-        match changed.and(listed) {
-            Ok(()) => self.named_after().cloned().ok_or_else(Problem::internal),
-            Err(problem) if self.done.is_empty() => Err(problem),
-            Err(problem) => Err(problem.after_side_effect()),
-        }
-    }
-
-    fn named_after(&self) -> Option<&Answered<Booking>> {
-        self.after.iter().find(|booking| booking.value.id == self.request.before.id)
-    }
-
-    async fn change_all(&mut self, purchase: Purchase) -> Result<(), Problem> {
-        Box::pin(self.change_purchase(purchase)).await?;
-
-        let (app, before) = (&self.call.app, self.request.before);
-        if before.state.was_sold() {
-            let now = app.inventory.order(before.id).await?.value;
-            let purchase = Box::pin(settled_purchase(app, now)).await?;
-            Box::pin(self.change_purchase(purchase)).await?;
-        }
-        Ok(())
-    }
-
-    async fn change_purchase(&mut self, purchase: Purchase) -> Result<(), Problem> {
-        let Call { app, caller, request } = self.call;
-        let actor =
-            purchases::actor(app, caller, &purchase, (Permission::Sell, self.is_staff)).await?;
-        let (parts, change) = purchase.change_buyer(&actor, self.request, &self.done);
-        Box::pin(prepare(self.call, &parts, self.done.is_empty())).await?;
-
-        let applied = purchase::apply(app, change, request.key()).await;
-        for part in parts {
-            if let Some(after) = applied.booking(part.before.id) {
-                self.after.push(after.clone());
-                self.done.push(part);
-            }
-        }
-        applied.check()
-    }
-
-    async fn follow_up(&self) -> Result<(), Problem> {
-        let Call { app, caller, request } = self.call;
-        let before = self.request.before;
-        let named = self.named_after().map(|after| {
-            let mut named = before.clone();
-            named.booking = after.value.clone();
-            named
-        });
-
-        let mut dates = Vec::new();
-        for (part, after) in self.done.iter().zip(&self.after) {
-            dates.push(ChangedDate { booking: &after.value, holders: part.holders_to_recall() });
-        }
-        let named_part = self.done.iter().find(|part| part.is_named);
-        let changed = Changed {
-            key: request.key(),
-            by: caller.user,
-            by_link: caller.order.is_some(),
-            action: named_part.map_or(ChangeAction::SetBuyer, BuyerChange::action),
-            old_address: buyer_email(before),
-            named: named.as_ref(),
-            dates,
-        };
-
-        let sent = Box::pin(changed.send_emails(app)).await;
-        changed.update_lists(app).await?;
-        sent?;
-        changed.forget_addresses(app).await
-    }
+/// True if a hold gets its buyer, and nobody is told. One command does all of that, so a sale needs no operation.
+fn is_entry_before_sale(part: &BuyerChange) -> bool {
+    let hold = &part.before;
+    let is_renewal = hold.ledger.season.as_ref().is_some_and(|date| date.renewal);
+    let has_old_address = buyer_email(hold).is_some() && !Owner::of(hold).is_organiser();
+    hold.state == BookingState::Held && part.buyer.is_some() && !is_renewal && !has_old_address
 }
 
 fn has_new_address(part: &BuyerChange) -> bool {

@@ -15,6 +15,7 @@ use crate::auth::emails;
 use crate::auth::person::{check_email, check_name, check_phone, plain_address};
 use crate::identity::caller::Caller;
 use crate::limits::rate_limit::{self, Policy};
+use crate::operations::Origin;
 use crate::seasons::holds::{is_open_renewal, may_be_of_season};
 use crate::tickets::friends;
 use crate::{notify, purchase};
@@ -164,7 +165,7 @@ pub async fn resend_tickets(call: &Call, access: OrderAccess) -> Result<(), Prob
         let purchase = purchases::of(app, order).await?;
         order = purchase.buyers_dates().next().unwrap_or(purchase.named()).clone();
     }
-    notify::send_tickets_again(app, &order, is_staff).await
+    notify::send_tickets_again(app, Origin::of(call), &order, is_staff).await
 }
 
 /// Returns the name and address of an account. Both are empty if there is none.

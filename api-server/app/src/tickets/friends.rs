@@ -5,33 +5,38 @@
 //! their tickets of the order. Such a friend can neither return the ticket nor send it on, so the sender may take it back
 //! until it is used.
 //!
-//! Sending registers the user, and then transfers the ticket. The code handles these failures:
-//! - The server dies between the two steps: the ticket is still the sender's, and a repeat finds the same user.
+//! Sending is an operation that registers the user, and then transfers the ticket. The code handles these failures:
+//! - The server dies between the two steps: another one goes on, so no address stays stored without a ticket.
 //! - The answer is lost: the repeat sees that the ticket is with this address, from this sender, and changes nothing.
 //! - The ticket is used, returned or sent elsewhere at the same moment: the log decides, and the loser's user is deleted.
 //! - The address is mistyped: the sender takes the ticket back, which ends the code that went astray.
+//! - The server dies while a ticket is taken back: that is an operation too, so the friend is still told, and then forgotten.
 //! - The friend enters while the sender takes the ticket back: whichever comes first in the log wins.
 //! - The buyer tries to take back a ticket that a later holder sent: only the sender on record may.
 //! - The friend later opens an account, and exports or deletes it: an index finds the friends with its address.
 //!   Their senders stay on record, since a deleted address leaves the ticket valid.
 
 use api_base::problem::Problem;
+use api_domain::places::ticket_item;
 use api_domain::purchase::DateCommand;
 use api_domain::stored_texts::FRIEND_ADDRESS_BYTES_MAX;
 use api_domain::ticket::{Refusal, Ticket};
 use rowlock_client::people::UserKind;
-use rowlock_client::types::{Booking, EventId, Position, UserId};
+use rowlock_client::types::{Booking, BookingId, EventId, OrganisationId, Position, UserId};
 use rowlock_client::{CLUSTER, Error};
 use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::former_friend::SENDER;
 use rowlock_facts::attributes::keys::friend_index::FRIENDS;
 use rowlock_facts::attributes::names::{FormerFriend, FriendIndex};
+use serde::{Deserialize, Serialize};
 
 use crate::access::find::optional;
 use crate::access::friend::Friend;
 use crate::app::{App, Call};
+use crate::auth::emails;
 use crate::delivery::email_queue::Recipient;
 use crate::limits::rate_limit::{self, Policy};
+use crate::operations::{self, Origin, Run, ShortChange, Subject};
 use crate::purchase::apply_to_date;
 use crate::request::Request;
 use crate::tickets::transfer_rule;
@@ -87,24 +92,59 @@ pub(crate) async fn send(
     }
     let Ticket { booking, place, .. } = ticket;
     let app = &call.app;
-    let sender = ticket.holder();
-    let version = place.version();
     count_transfer(app, ticket).await?;
-    let friend = app.inventory.add_friend(ticket.id(), version, sender, address).await?;
-    set_indexed(app, friend, address, true)
-        .await
-        .map_err(|error| Problem::from(error).after_side_effect())?;
-    let id = booking.id;
-    let key = call.request.for_part(address).key();
-    let command = DateCommand::Transfer { place: place.number, version, to: friend };
-    match apply_to_date(app, id, command, sender.into(), key).await {
-        Ok(done) => Ok(done.booking.at),
-        Err(error) => {
-            if matches!(error, Error::Refused(_)) {
-                forget_or_log(app, friend).await;
-            }
-            Err(Problem::from(error).after_side_effect())
+
+    let change = SendTicket {
+        booking: booking.id.0,
+        organisation: app.cached_event(booking.event).await?.spec.organisation.map(|id| id.0),
+        place: place.number,
+        version: place.version(),
+        sender: ticket.holder().0,
+        address: address.to_owned(),
+    };
+    let origin = Origin { key: call.request.for_part(address).key(), by: call.caller.user };
+    operations::perform(app, origin, change).await?;
+
+    let sent = app.inventory.booking(booking.id).await;
+    Ok(sent.map_err(|error| Problem::from(error).after_side_effect())?.at)
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct SendTicket {
+    booking: u128,
+    organisation: Option<u128>,
+    place: u32,
+    version: u32,
+    sender: u128,
+    address: String,
+}
+
+impl ShortChange for SendTicket {
+    const NAME: &'static str = "send-ticket";
+    /// The feed has the transfer, and so the email.
+    const ANNOUNCES: bool = false;
+
+    fn record(&self) -> Subject {
+        BookingId(self.booking).into()
+    }
+
+    fn desk(&self) -> Option<OrganisationId> {
+        self.organisation.map(OrganisationId)
+    }
+
+    async fn change(&self, run: &Run) -> Result<(), Problem> {
+        let Self { place, version, ref address, .. } = *self;
+        let (app, id, sender) = (&run.app, BookingId(self.booking), UserId(self.sender));
+
+        let friend = app.inventory.add_friend(id.ticket(ticket_item(place)), version, sender, address).await?;
+        set_indexed(app, friend, address, true).await?;
+
+        let command = DateCommand::Transfer { place, version, to: friend };
+        let sent = apply_to_date(app, id, command, sender.into(), run.key).await;
+        if matches!(sent, Err(Error::Refused(_))) {
+            Box::pin(forget_if_friend(app, friend)).await?;
         }
+        Ok(sent.map(drop)?)
     }
 }
 
@@ -113,22 +153,77 @@ pub(crate) async fn count_transfer(app: &App, ticket: Ticket<'_>) -> Result<(), 
     rate_limit::check_account(&app.limiter, Policy::MailAccount, &ticket.id().to_string()).await
 }
 
-/// Gives a ticket back to its sender, with a new code, and deletes the friend's address.
+/// Gives a ticket back to its sender with a new code, tells the friend, and deletes their address.
 pub(crate) async fn take_back(
-    Call { app, request, .. }: &Call,
+    call: &Call,
     ticket: Ticket<'_>,
-    friend: &Friend,
+    friend: Friend,
+    by_staff: bool,
 ) -> Result<(), Problem> {
     let Ticket { booking, place, .. } = ticket;
-    let key = request.key();
-    let command =
-        DateCommand::Transfer { place: place.number, version: place.version(), to: friend.sender };
-    let taken = apply_to_date(app, booking.id, command, friend.id.into(), key).await?.booking;
-    // A repeat changes nothing, and the ticket may be with another friend by then.
-    if Ticket::as_stored(&taken.value).all(|ticket| ticket.holder() != friend.id) {
-        forget_or_log(app, friend.id).await;
+    let event = call.app.cached_event(booking.event).await?;
+    let change = TakeBack {
+        booking: booking.id.0,
+        event: booking.event.0,
+        organisation: event.spec.organisation.map(|id| id.0),
+        place: place.number,
+        version: place.version(),
+        friend: friend.id.0,
+        sender: friend.sender.0,
+        address: friend.address,
+        by_staff,
+    };
+    operations::perform(&call.app, Origin::of(call), change).await
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct TakeBack {
+    booking: u128,
+    event: u128,
+    organisation: Option<u128>,
+    place: u32,
+    version: u32,
+    friend: u128,
+    sender: u128,
+    address: Option<String>,
+    by_staff: bool,
+}
+
+impl ShortChange for TakeBack {
+    const NAME: &'static str = "take-ticket-back";
+
+    fn record(&self) -> Subject {
+        BookingId(self.booking).into()
     }
-    Ok(())
+
+    fn desk(&self) -> Option<OrganisationId> {
+        self.organisation.map(OrganisationId)
+    }
+
+    async fn change(&self, run: &Run) -> Result<(), Problem> {
+        let (place, version, to) = (self.place, self.version, UserId(self.sender));
+        let command = DateCommand::Transfer { place, version, to };
+        let (id, friend) = (BookingId(self.booking), UserId(self.friend));
+        apply_to_date(&run.app, id, command, friend.into(), run.key).await?;
+        Ok(())
+    }
+
+    async fn announce(&self, run: &Run) -> Result<(), Problem> {
+        let (app, friend) = (&run.app.without_record(), UserId(self.friend));
+
+        // The journal skips the transfer of a repeated request, and the ticket may be with another friend by then.
+        let booking = app.inventory.booking(BookingId(self.booking)).await?.value;
+        if Ticket::as_stored(&booking).any(|ticket| ticket.holder() == friend) {
+            return Ok(());
+        }
+
+        if let Some(address) = self.address.clone() {
+            let event = app.cached_event(EventId(self.event)).await?;
+            let sending = emails::send_taken_back(app, address, &event, self.by_staff);
+            emails::with_stable_ids(run.key, sending).await?;
+        }
+        Box::pin(forget_if_friend(app, friend)).await
+    }
 }
 
 /// Deletes a user with their address, if it is a friend.
@@ -152,13 +247,6 @@ pub(crate) async fn forget_keeping_sender(app: &App, id: UserId) -> Result<(), P
         optional(app.set_attributes(FormerFriend::of(id), patch, CLUSTER, key).await)?;
     }
     forget_if_friend(app, id).await
-}
-
-/// A failure is only logged, since the ticket is where it belongs.
-async fn forget_or_log(app: &App, friend: UserId) {
-    if let Err(problem) = Box::pin(forget_if_friend(app, friend)).await {
-        tracing::warn!(user = %friend, code = problem.code().as_str(), "deleting the address of a friend failed");
-    }
 }
 
 /// Deletes the addresses of the friends who hold tickets of a booking.

@@ -2,6 +2,7 @@
 
 pub mod downloads;
 pub mod friends;
+pub(crate) mod held_codes;
 pub mod links;
 pub mod moved;
 pub mod overview;

@@ -1,14 +1,12 @@
 //! Finds the bookings of a purchase that have one buyer, and decides how that buyer is changed or erased.
 //!
-//! The bookings lie in several shards, so they change one by one. The code handles these failures:
-//! - The server dies between two: if the root has decided the change, any server goes on (`pending.rs`). Otherwise the
-//!   named booking changes last, so a repeat finds the rest by its old address.
+//! `pending.rs` turns that into the plan of an operation. The code handles these failures:
 //! - The desk has moved tickets to another buyer: that booking stays as it is.
-//! - The caller has a link that new codes were meant to end: other bookings with tickets stay as they are.
+//! - Stored data has a correction that stopped halfway: its repeat finds the bookings that have the new address already.
+//! - The caller has a link that new codes were meant to end: it opens no other booking with tickets.
 
 use std::collections::BTreeSet;
 
-use rowlock_client::Principal;
 use rowlock_client::buyers::{Correction, ReplacementCause};
 use rowlock_client::purchases::ChangeAction;
 use rowlock_client::types::{Booking, BookingId, BookingState, Buyer, EventId, UserId};
@@ -32,14 +30,6 @@ pub struct Actor {
 impl Actor {
     pub fn is_staff_of(&self, order: &Booking) -> bool {
         self.staff_of.contains(&order.event)
-    }
-
-    fn principal_for(&self, order: &Booking) -> Principal {
-        if self.is_staff_of(order) && order.user != self.user {
-            Principal::seller(self.user)
-        } else {
-            order.user.into()
-        }
     }
 }
 
@@ -91,12 +81,10 @@ impl BuyerChange {
         self.account_address.as_deref().filter(|&old| !new.is_empty() && new != old)
     }
 
-    /// A recall has to name a buyer. This step removes them again, so that the booking shows its account as before.
-    fn step_after_recall(&self) -> Option<Step> {
-        let order = &self.before;
-        let is_unwanted = order.extras.buyer.is_none() || self.buyer == Some(Buyer::default());
-        (self.recalls_to_account() && is_unwanted)
-            .then(|| Step::new(order.id, order.user.into(), Command::SetBuyer(None)))
+    /// A recall has to name a buyer. True if they are removed again, so that the booking shows its account as before.
+    pub(super) fn ends_without_buyer(&self) -> bool {
+        let is_unwanted = self.before.extras.buyer.is_none() || self.buyer == Some(Buyer::default());
+        self.recalls_to_account() && is_unwanted
     }
 
     /// Returns the other people who hold tickets of the booking, if the change recalls them.
@@ -121,6 +109,12 @@ impl Purchase {
         self.buyers_bookings().filter(|order| self.is_open_to(actor, self.named(), order))
     }
 
+    /// True if the actor's link may be one that new codes were meant to end, and so does not open all of the buyer's
+    /// bookings.
+    pub fn is_link_outdated(&self, actor: &Actor) -> bool {
+        actor.by_link && self.open_to(actor).count() < self.buyers_bookings().count()
+    }
+
     /// True if bookings that were paid together have different email addresses.
     pub fn is_divided(&self) -> bool {
         let addresses = self.paid_together().filter_map(|order| buyer_email(order));
@@ -135,21 +129,16 @@ impl Purchase {
         is_renewal && direct_sale(original).is_some() && buyer_email(self.named()).is_none()
     }
 
-    /// Decides a change of the buyer. `done` has the parts that this request has applied to an earlier reading of the
-    /// purchase, so that only bookings which were moved meanwhile are left.
-    pub fn change_buyer(
-        &self,
-        actor: &Actor,
-        request: BuyerRequest<'_>,
-        done: &[BuyerChange],
-    ) -> (Vec<BuyerChange>, PurchaseChange) {
+    /// Returns the bookings that a change of the buyer reaches, the named one last.
+    pub fn parts_of(&self, actor: &Actor, request: BuyerRequest<'_>) -> Vec<BuyerChange> {
         let named = request.before;
 
         // The dates of an unpaid season ticket get a changed buyer when they are paid. A renewal may never be paid, so
         // those of its dates that have the buyer change at once.
         let reaches_all =
             named.state.was_sold() || (request.buyer.is_none() && named.ledger.season.is_some());
-        // An interrupted attempt may have given a booking the new address already, or the account's on the way there.
+        // In stored data, an interrupted attempt may have given a booking the new address already, or the account's on the
+        // way there.
         let new_address =
             request.buyer.map(|buyer| buyer.email.as_str()).filter(|address| !address.is_empty());
         let was_reached = |order: &StoredOrder| {
@@ -165,20 +154,11 @@ impl Purchase {
             .filter(|&order| self.have_same_buyer(order, named) || was_reached(order))
             .filter(|order| self.is_open_to(actor, named, order));
 
-        let parts: Vec<_> = others
-            .chain([named])
-            .filter(|order| done.iter().all(|part| part.before.id != order.id))
-            .map(|order| request.part_for(order, actor))
-            .collect();
-
-        let steps = parts.iter().flat_map(|part| self.steps_of(part, actor)).collect();
-        match self.members.len() {
-            1 => (parts, PurchaseChange::under_one_key(steps)),
-            _ => (parts, PurchaseChange::in_parts(steps)),
-        }
+        others.chain([named]).map(|order| request.part_for(order, actor)).collect()
     }
 
-    /// Erases the buyer without anybody's request for this purchase: with their account, or when their data expires.
+    /// Erases the buyer as a part of other work that is repeated until it is done, such as the daily deletion of old data.
+    /// The named booking is last, so that a repeat finds the others by its buyer.
     pub fn forget_buyer(&self) -> PurchaseChange {
         let named = self.named();
         let others = self.buyers_bookings().filter(|order| order.id != named.id);
@@ -188,45 +168,6 @@ impl Purchase {
         PurchaseChange::in_parts(others.chain([named]).map(erase).collect())
     }
 
-    fn steps_of(&self, part: &BuyerChange, actor: &Actor) -> Vec<Step> {
-        let order = &part.before;
-        let set_as = |by| Step::new(order.id, by, Command::SetBuyer(part.buyer.clone()));
-        let Some(buyer) = &part.buyer else {
-            // The cluster refuses a seller if there is nothing to delete.
-            let has_buyer = order.extras.buyer.is_some();
-            return Vec::from_iter(has_buyer.then(|| set_as(actor.principal_for(order))));
-        };
-
-        // The cluster lets a seller replace a deleted buyer only while the booking has a note of the deletion, which
-        // a move does not copy. The booking's own user needs no note.
-        let replaces_deleted =
-            !order.desk && order.extras.buyer.is_none() && self.had_address(order, &buyer.email);
-
-        let mut steps = Vec::new();
-        if let Some(address) = part.replaced_account_address() {
-            // The cluster replaces codes only together with an address that the booking has.
-            let of_account = Buyer { email: address.to_owned(), ..buyer.clone() };
-            steps.push(Step::new(order.id, order.user.into(), Command::SetBuyer(Some(of_account))));
-        }
-
-        if let Some(correction) = part.correction {
-            let lacks_buyer = part.recalls_to_account() && order.extras.buyer.is_none();
-            if lacks_buyer || (replaces_deleted && !order.access.address_deleted) {
-                steps.push(set_as(order.user.into()));
-            }
-            let correct = Command::CorrectBuyer(buyer.clone(), correction);
-            steps.push(Step::new(order.id, Principal::seller(actor.user), correct));
-            steps.extend(part.step_after_recall());
-        } else if replaces_deleted {
-            // The seller tries first, so that the audit names them. The second step then changes nothing.
-            steps.push(set_as(actor.principal_for(order)).optional());
-            steps.push(set_as(order.user.into()));
-        } else {
-            steps.push(set_as(actor.principal_for(order)));
-        }
-        steps
-    }
-
     /// True if an address was deleted from this booking or the named one, or from one that they were moved from. That one
     /// may have got the `new` address already.
     pub(super) fn had_address(&self, order: &StoredOrder, new: &str) -> bool {
@@ -234,7 +175,7 @@ impl Purchase {
         history.any(|earlier| earlier.access.address_deleted || buyer_email(earlier) == Some(new))
     }
 
-    fn have_same_buyer(&self, one: &StoredOrder, other: &StoredOrder) -> bool {
+    pub(super) fn have_same_buyer(&self, one: &StoredOrder, other: &StoredOrder) -> bool {
         // Stored data has renewals whose buyer was corrected on only one date.
         if is_offered_with_buyer(one) && is_offered_with_buyer(other) {
             return true;
@@ -299,6 +240,17 @@ impl Purchase {
 
     /// True if new codes have ended the link of another booking, and may have missed that of `named`.
     fn has_newer_links_than(&self, named: &StoredOrder) -> bool {
+        // A change with an epoch reaches all of the buyer's bookings, so only older changes can have missed one.
+        let epoch = self.epoch_of_booking(named.id);
+        let was_renewed_with_named = |order: &StoredOrder| {
+            let is_whole = |key| is_part_key(key) && (1..=epoch).contains(&order.purchase.epoch);
+            order.access.link_key.is_none_or(is_whole)
+        };
+        let buyers = || self.bookings().filter(|order| self.have_same_buyer(order, named));
+        if buyers().filter(|order| order.id != named.id).all(was_renewed_with_named) {
+            return false;
+        }
+
         // A move begins at version 0 again, but its link is no older than the one that it came from.
         let mut lineage = vec![named];
         for (new, old) in self.history_of(named.id).zip(self.history_of(named.id).skip(1)) {
@@ -309,7 +261,7 @@ impl Purchase {
         }
 
         let is_other = |order: &&StoredOrder| lineage.iter().all(|own| own.id != order.id);
-        self.bookings().filter(is_other).any(|order| {
+        buyers().filter(is_other).any(|order| {
             // New codes for the whole purchase raise all versions alike.
             let is_ahead =
                 lineage.iter().all(|own| order.access.link_version > own.access.link_version);
@@ -391,11 +343,6 @@ pub(super) fn changed_buyer(order: &StoredOrder, old: Option<&Buyer>, new: &Buye
 }
 
 impl PurchaseChange {
-    /// Completes `parts` that the root has decided. Only a recall to an account leaves anything to do.
-    pub fn after_recall(parts: &[BuyerChange]) -> Self {
-        Self::in_parts(parts.iter().filter_map(BuyerChange::step_after_recall).collect())
-    }
-
     /// Gives its buyer to a hold that was just made, and so is linked to nothing.
     pub fn first_buyer(hold: &Booking, buyer: Buyer) -> Self {
         let set = Command::SetBuyer(Some(buyer));

@@ -1,12 +1,13 @@
-//! Changes of the buyer or the codes that the root decides.
+//! Plans a change of the buyer or the codes, and returns the commands that are left of it.
 //!
-//! The root stores such a change until all bookings have followed it, so any server can finish it. A booking's *epoch* is
-//! that of the last change which it has followed. The core's `sales/purchase_changes.rs` has the protocol.
+//! An operation stores the [`Plan`], so any server can finish it. A booking's *epoch* is that of the last change which it
+//! has followed. Unpaid bookings have none, and get their buyer directly.
 
+use rowlock_client::buyers::Correction;
 use rowlock_client::purchases::{
     ChangeAction, ChangePart, ChangeTarget, Departure, NewCard, PendingChange,
 };
-use rowlock_client::types::{Booking, Buyer, RequestKey, UserId};
+use rowlock_client::types::{Booking, BookingId, Buyer, RequestKey, UserId};
 use rowlock_client::{CLUSTER, Principal, Refusal};
 use rowlock_proto::ErrorCode;
 
@@ -21,29 +22,62 @@ pub struct Decision {
     pub now_ms: u64,
 }
 
+/// A change, and what it was decided from.
+#[derive(Clone, Debug)]
+pub struct Plan {
+    pub change: PendingChange,
+    /// The highest epoch of the purchase before the change.
+    pub seen: u32,
+    /// False if the named booking was not sold. No booking then takes the change's epoch.
+    pub is_sold: bool,
+    /// The version of the season cards that the change issues.
+    pub card_version: u32,
+    /// The bookings whose buyer is removed after a recall to their account.
+    pub without_buyer: Vec<BookingId>,
+}
+
+impl Plan {
+    /// Returns the plan of a decided change of a sold purchase.
+    pub const fn of(change: PendingChange) -> Self {
+        let epoch = change.epoch;
+        Self { change, seen: epoch, is_sold: true, card_version: epoch, without_buyer: Vec::new() }
+    }
+
+    /// True if it sends commands to only one booking.
+    pub fn is_of_one_booking(&self) -> bool {
+        let gets_command =
+            |target: &&ChangeTarget| self.is_sold || target.action != ChangeAction::Skip;
+        self.change.targets.iter().filter(gets_command).count() <= 1
+    }
+}
+
 impl Purchase {
+    /// Returns the change that a server of release 0.3.0 has stored on the root, and not finished.
     pub fn pending_change(&self) -> Option<&PendingChange> {
         self.root().pending_change.as_deref()
     }
 
-    /// True if the request with this key has decided its change already.
+    /// True if a server of release 0.3.0 has begun the change of the request with this key.
     pub fn has_begun(&self, key: RequestKey) -> bool {
         self.root().purchase.change_keys.contains(&key)
     }
 
-    /// True if the root decides changes, where the cluster allows it. One command changes a single booking whole, and the
-    /// dates of an unpaid season ticket get their buyer when they are paid.
-    pub fn is_decided_by_root(&self) -> bool {
-        let has_parts = self.members.len() > 1 || self.root().ledger.season.is_some();
-        let is_paid = self.bookings().all(|order| order.state.was_paid());
-        has_parts && is_paid && self.named().state.was_sold()
+    pub(super) fn highest_epoch(&self) -> u32 {
+        self.bookings().map(|order| order.purchase.epoch).max().unwrap_or(0)
     }
 
-    /// True if a booking lacks a change that the root has. Either the bookings were read while that change went on, or a
-    /// restore has lost a part of it.
-    pub fn has_booking_behind_root(&self) -> bool {
-        let root_epoch = self.root().purchase.epoch;
-        self.members.iter().any(|member| self.epoch_of(member) < root_epoch)
+    pub(super) fn epoch_of_booking(&self, id: BookingId) -> u32 {
+        let member = self.members.iter().find(|member| member.order.id == id);
+        member.map_or(0, |member| self.epoch_of(member))
+    }
+
+    /// True if no other change has reached the purchase since `plan` was made.
+    pub fn is_as_planned(&self, plan: &Plan) -> bool {
+        let named = self.named();
+        self.highest_epoch() == plan.seen
+            && self.pending_change().is_none()
+            && named.state.was_sold() == plan.is_sold
+            && named.extras.buyer.as_deref() == plan.change.old_buyer.as_ref()
     }
 
     /// Returns the last change that a booking has, also from those that it was moved from.
@@ -65,22 +99,22 @@ impl Purchase {
     }
 
     /// Decides new codes for the bookings of [`Self::reached_by_new_codes`].
-    pub fn begin_new_codes(&self, actor: &Actor, decision: Decision) -> PurchaseChange {
+    pub fn plan_new_codes(&self, actor: &Actor, decision: Decision) -> Plan {
         let reached = self.reached_by_new_codes(actor);
         let targets =
             reached.iter().map(|order| ChangeTarget::new(order.id, ChangeAction::NewCodes));
-        self.begin((actor.user, actor.by_link), None, targets.collect(), decision)
+        self.plan((actor.user, actor.by_link), None, targets.collect(), decision)
     }
 
-    /// Decides the `parts` that [`Self::change_buyer`] has returned.
-    pub fn begin_buyer_change(
+    /// Decides the `parts` that [`Self::parts_of`] has returned.
+    pub fn plan_buyer_change(
         &self,
         actor: &Actor,
         buyer: Option<&Buyer>,
         parts: &[BuyerChange],
         decision: Decision,
-    ) -> Result<PurchaseChange, Refusal> {
-        // Staff would otherwise get the tickets of any account. The cluster can't check this for a decided change.
+    ) -> Result<Plan, Refusal> {
+        // Staff would otherwise get the tickets of any account. The cluster does not check this in `FollowChange`.
         let named = self.named();
         let is_first_buyer =
             |buyer: &Buyer| named.extras.buyer.is_none() && !self.had_address(named, &buyer.email);
@@ -111,23 +145,26 @@ impl Purchase {
             && parts.iter().any(had_other_address);
 
         let targets = parts.iter().map(|part| target_of(part, renews)).collect();
-        Ok(self.begin((actor.user, actor.by_link), buyer.cloned(), targets, decision))
+        let plan = self.plan((actor.user, actor.by_link), buyer.cloned(), targets, decision);
+
+        let without_buyer = parts.iter().filter(|part| part.ends_without_buyer());
+        Ok(Plan { without_buyer: without_buyer.map(|part| part.before.id).collect(), ..plan })
     }
 
     /// Decides an erasure for which nobody has asked directly, and of which nobody is told.
-    pub fn begin_forgetting_buyer(&self, decision: Decision) -> PurchaseChange {
+    pub fn plan_erasure(&self, decision: Decision) -> Plan {
         let bookings = self.buyers_bookings();
         let targets = bookings.map(|order| ChangeTarget::new(order.id, ChangeAction::Erase));
-        self.begin((CLUSTER, false), None, targets.collect(), decision)
+        self.plan((CLUSTER, false), None, targets.collect(), decision)
     }
 
-    fn begin(
+    fn plan(
         &self,
         (by, by_link): (UserId, bool),
         new_buyer: Option<Buyer>,
         mut targets: Vec<ChangeTarget>,
         Decision { key, now_ms }: Decision,
-    ) -> PurchaseChange {
+    ) -> Plan {
         for order in self.bookings() {
             if targets.iter().all(|target| target.booking != order.id) {
                 targets.push(ChangeTarget::new(order.id, ChangeAction::Skip));
@@ -136,7 +173,7 @@ impl Purchase {
 
         // A card's code follows from the epoch. With the time in it, a change after a restore gets another epoch than one
         // that the restore has lost, so that the cards of the lost one stay invalid.
-        let highest = self.bookings().map(|order| order.purchase.epoch).max().unwrap_or(0);
+        let highest = self.highest_epoch();
         let now_s = u32::try_from(now_ms / 1_000).unwrap_or(0);
         let epoch = highest.saturating_add(1).max(now_s);
 
@@ -147,8 +184,28 @@ impl Purchase {
         change.new_buyer = new_buyer;
         change.targets = targets;
 
-        let begin = Command::Begin { seen: root.purchase.epoch, change: Box::new(change) };
-        PurchaseChange::under_one_key(vec![Step::new(root.id, Principal::seller(by), begin)])
+        Plan { seen: highest, is_sold: named.state.was_sold(), ..Plan::of(change) }
+    }
+
+    /// Returns the commands for the bookings that can't take the change's epoch. In an unpaid purchase the named booking is
+    /// first, and only its refusal counts: it may be over a limit, and then nothing has changed.
+    pub fn change_unpaid(&self, plan: &Plan) -> PurchaseChange {
+        let change = &plan.change;
+        let unpaid = self.bookings().filter(|order| !(plan.is_sold && order.state.was_paid()));
+
+        let mut steps: Vec<Step> = unpaid.filter_map(|order| direct_step(order, change)).collect();
+        steps.sort_by_key(|step| step.booking != change.named);
+        let is_required = |step: &Step| step.booking == change.named;
+        let steps = steps.into_iter().map(|step| if is_required(&step) { step } else { step.optional() });
+        PurchaseChange::in_parts(steps.collect())
+    }
+
+    /// Returns the commands that complete a change which all bookings have followed.
+    pub fn after_recall(&self, plan: &Plan) -> PurchaseChange {
+        let orders = plan.without_buyer.iter().filter_map(|&id| self.booking(id));
+        let erase =
+            |order: &StoredOrder| Step::new(order.id, order.user.into(), Command::SetBuyer(None));
+        PurchaseChange::in_parts(orders.map(erase).collect())
     }
 
     /// Returns what a change does to each booking.
@@ -274,6 +331,28 @@ impl Purchase {
     }
 }
 
+/// Returns the command that applies a change to a booking without an epoch; `None` if there is nothing to do.
+fn direct_step(order: &StoredOrder, change: &PendingChange) -> Option<Step> {
+    let own = order.extras.buyer.as_deref();
+    let changed = || Some(changed_buyer(order, change.old_buyer.as_ref(), change.new_buyer.as_ref()?));
+
+    let command = match change.action_for(order.id)? {
+        // The cluster refuses a seller if there is nothing to delete.
+        ChangeAction::Erase => own.map(|_| Command::SetBuyer(None))?,
+        ChangeAction::SetBuyer | ChangeAction::SetBuyerAndRenew => Command::SetBuyer(changed()),
+        ChangeAction::SetBuyerKeepingCodes => Command::CorrectBuyer(changed()?, Correction::KeepCodes),
+        ChangeAction::SetBuyerAndRecall => Command::CorrectBuyer(changed()?, Correction::RecallTickets),
+        // A recall with the same buyer ends the link of an open renewal.
+        ChangeAction::NewCodes => Command::CorrectBuyer(own?.clone(), Correction::RecallTickets),
+        _ => return None,
+    };
+
+    let is_by_owner = change.by_link || [order.user, CLUSTER].contains(&change.by);
+    let needs_seller = !is_by_owner || matches!(command, Command::CorrectBuyer(..));
+    let by = if needs_seller { Principal::seller(change.by) } else { order.user.into() };
+    Some(Step::new(order.id, by, command))
+}
+
 const fn may_end_cards(action: ChangeAction) -> bool {
     matches!(
         action,
@@ -296,7 +375,7 @@ fn target_of(part: &BuyerChange, renews: bool) -> ChangeTarget {
 }
 
 impl PurchaseChange {
-    /// Ends a change that all bookings have followed.
+    /// Removes the change of [`Purchase::pending_change`] from the root, once all bookings have followed it.
     pub fn finish(change: &PendingChange) -> Self {
         let finish = Command::Finish { epoch: change.epoch };
         Self::under_one_key(vec![Step::new(change.root, Principal::seller(change.by), finish)])

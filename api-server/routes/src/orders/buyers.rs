@@ -50,7 +50,7 @@ pub(crate) struct NewBuyer {
     /// Only in `PUT /bookings/{bookingId}/buyer`, for desk sales: a new email address leaves the codes valid, also those
     /// that went to the old one. The default is the organisation's `keepCodes`.
     keep_codes: Option<bool>,
-    /// Only in `PUT /bookings/{bookingId}/buyer`, for managers: unused tickets that were sent on return to the buyer, and
+    /// Only in `PUT /bookings/{bookingId}/buyer`, for managers: tickets that were sent on return to the buyer, and
     /// all get new codes. Their holders are told. If the tickets go to an account, send its address or none.
     recall_tickets: Option<bool>,
 }
@@ -77,7 +77,7 @@ impl NewBuyer {
 ///
 /// Applies to guest bookings and to bookings sold at the desk or by telephone. The buyer's details are visible only to
 /// the event's sellers and the buyer, are not part of the audit trail, and can be deleted. If an email address is added
-/// after the sale, the tickets are sent to it. If it replaces another, or an account's unverified one, the unused tickets
+/// after the sale, the tickets are sent to it. If it replaces another, or an account's unverified one, the buyer's tickets
 /// get new codes, and the link in earlier emails stops working. An address that is removed from the booking is told so.
 /// The other bookings of the purchase change too, if they have the same buyer. If a further date of an unpaid renewal has no
 /// buyer, the booking of its first date is changed and returned.
@@ -89,7 +89,7 @@ impl NewBuyer {
         (status = 403, description = "not-allowed: the booking belongs to a customer with an account, transfers are \
             off, or the caller may not recall tickets"),
         (status = 409, description = "limit-exceeded, held-limit-exceeded, too-many-lapsed-holds: the hold would put \
-            the address over a limit per user"),
+            the address over a limit per user; for several dates upgrade-not-finalized"),
         (status = 429, description = "rate-limited")))]
 pub(crate) async fn set(
     call: Call,
@@ -129,7 +129,8 @@ pub(crate) async fn resend(call: Call, access: OrderAccess) -> Result<StatusCode
 /// stops working. Guests and buyers at the desk can call this with their `orderToken`. If somebody else does, the buyer
 /// is told. The same buyer is deleted from the other bookings of the purchase.
 #[utoipa::path(delete, path = "/bookings/{bookingId}/buyer", tag = "bookings",
-    responses((status = 204, description = "Nothing is known of the buyer any more")))]
+    responses((status = 204, description = "Nothing is known of the buyer any more"),
+        (status = 409, description = "for several dates upgrade-not-finalized")))]
 pub(crate) async fn remove(call: Call, access: OrderAccess) -> Result<Response, Problem> {
     Ok(reply::no_content(buyer_changes::delete(&call, access).await?))
 }

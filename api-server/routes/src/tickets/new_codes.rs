@@ -18,11 +18,11 @@ endpoints! {
 
 /// Get new codes for my tickets of a booking.
 ///
-/// The unused tickets that the caller holds get new codes, and the old ones stop working. The holder is told by email.
-/// For the buyer, that includes the ticket of a visitor who has stepped out. Sellers can do this for desk sales.
+/// The tickets that the caller holds get new codes, and the old ones stop admitting. The holder is told by email. A visitor
+/// who is inside stays admitted, and can leave with the old code. Sellers can do this for desk sales.
 /// In the change feed and in webhooks, it is a transfer to the same holder.
 ///
-/// New codes for the buyer reach all dates of the purchase, even if this booking's tickets are used.
+/// New codes for the buyer reach all dates of the purchase, and the tickets that friends hold, who are told too.
 /// They also end the secret links, and the email has new ones. A caller with an `orderToken`
 /// gets a new one in the response. The old token can only repeat this request, with an `Idempotency-Key` of at least 16
 /// characters.
@@ -31,7 +31,8 @@ endpoints! {
 #[utoipa::path(post, path = "/bookings/{bookingId}/new-codes", tag = "tickets",
     params(("atDesk" = Option<bool>, Query, description = "For sellers: act on the buyer's tickets, even if the caller holds other tickets of the booking")),
     responses((status = 200, description = "The booking with its tickets", body = BookingView),
-        (status = 409, description = "booking-state-conflict: the caller has no ticket of it whose code can be replaced"),
+        (status = 409, description = "booking-state-conflict: the booking has no code or link that could be replaced; \
+            for several dates upgrade-not-finalized"),
         (status = 429, description = "rate-limited")))]
 pub(crate) async fn create(
     call: Call,

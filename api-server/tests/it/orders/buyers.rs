@@ -362,7 +362,6 @@ async fn holder_of_a_given_ticket_reads_and_renews_only_that_ticket() {
     check!(redeem(&server, given.text_at("/tickets/0/code")).await => 409 "ticket-replaced");
     check!(redeem(&server, renewed.text_at("/tickets/0/code")).await => 200);
     check!(redeem(&server, paid.text_at("/tickets/0/code")).await => 200);
-    http!(server, "bob" POST renew => 409 "booking-state-conflict");
 }
 
 #[tokio::test]

@@ -41,11 +41,14 @@ const LIMITS: [(Operation, usize); 15] = [
     (Reading, 2),
     // The order, and the admission.
     (Admission, 2),
-    // The order, the email budget, two searches for linked orders, and the buyer; four calls to list
-    // the order for the new address, and two to look for the old one's list; the visits and the event for the response.
-    (Correction, 13),
-    // The link, two reads of the order, two transfers and the order again; the visits and the event for the response.
-    (NewCodes, 8),
+    // These changes are operations, so that their emails survive a crash. Each costs eleven calls: the cluster version, which
+    // is read only once; a search for an open operation; the beginning, the journal, two phases and the end; and four reads.
+    //
+    // The order, the email budget and the buyer; four calls to list the order for the new address, and one to look for the
+    // old one's list; the order, the visits and the event for the response.
+    (Correction, 11 + 11),
+    // The link, two reads of the order and the codes; the visits and the event for the email and for the response; the order.
+    (NewCodes, 11 + 9),
     // The order, the refund, its note and its settlement; the ledger for the response.
     (Refund, 5),
     // Likewise, and a search for other shares of the charge.
@@ -55,13 +58,13 @@ const LIMITS: [(Operation, usize); 15] = [
     // The order and the exchange; the event and the ledger for the response.
     (Exchange, 4),
     // The link, the order, the event, the rule for transfers twice, a search for an account, and a search for a
-    // friend that was stored without a kind; then adding the friend, indexing them, and the transfer.
-    (Transfer, 10),
+    // friend that was stored without a kind; then adding the friend, indexing them, and the transfer. Their operation
+    // takes the cluster version, its beginning, the journal and its end, and the order is read for the response.
+    (Transfer, 15),
     // The link, and the order.
     (Export, 2),
-    // The link, the order, two searches for linked orders, the queued emails, the buyer, and two calls to look for the
-    // address's list.
-    (Erasure, 8),
+    // The operation; the link, the order, the queued emails, the buyer, a look for the address's list, and the order again.
+    (Erasure, 11 + 6),
     // The order, a search for linked orders and the command; the event and the ledger for the response.
     (Chargeback, 5),
     (Reversal, 5),

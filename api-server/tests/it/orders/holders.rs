@@ -52,7 +52,8 @@ async fn seller_who_holds_a_ticket_of_a_desk_sale_renews_the_buyers_codes_at_the
     http!(server, "ida" POST "/bookings/{sold}/new-codes?atDesk=true" => 200);
 
     check!(redeem(server, sold.text_at("/tickets/0/code")).await => 409 "ticket-replaced");
-    check!(redeem(server, second.text_at("/code")).await => 200);
+    let third = http!(server, "ida" GET idas => 200, .code != second.at("/code"));
+    check!(redeem(server, third.text_at("/code")).await => 200);
 }
 
 #[tokio::test]

@@ -3,9 +3,11 @@
 use std::sync::atomic::Ordering;
 
 use api_app::auth::orders;
+use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
 use super::moves::{carry, hold, moved};
+use crate::cluster::Cluster;
 use crate::crash_points::CrashPoint;
 use crate::harness::{Reply, Server, cash};
 use crate::support::guests;
@@ -97,11 +99,12 @@ async fn recall_reaches_an_order_that_was_moved_after_its_buyer_was_deleted() {
 
 #[tokio::test]
 async fn old_link_does_not_delete_the_buyer_of_tickets_with_new_codes() {
-    let server = Server::new();
+    let server = Server::of_cluster(&Cluster::at_version(ClusterVersion::V4), |_| {});
     let [first, _, last] = chain(&server, true).await;
     let old = token(&server, &first).await;
     server.cluster.renew_first_code(&last.to_string()).await;
-    http!(server, bearer(&old) DELETE "/bookings/{first}/buyer" => 204);
+    server.cluster.finalize().await;
+    http!(server, bearer(&old) DELETE "/bookings/{first}/buyer" => 401);
     http!(server, "organiser" GET "/bookings/{last}" => .buyer.email == WRONG);
 }
 

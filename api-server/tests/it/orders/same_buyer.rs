@@ -1,9 +1,11 @@
 //! Which bookings of a purchase have one buyer, and which of them a secret link may erase.
 
 use api_app::auth::orders;
+use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
 use super::moves::{carry, hold};
+use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, cash, visa};
 use crate::support::guests;
 
@@ -134,14 +136,21 @@ async fn link_of_a_date_that_was_moved_after_new_codes_erases_the_whole_purchase
 }
 
 #[tokio::test]
-async fn link_of_a_moved_date_that_new_codes_have_missed_erases_no_other_tickets() {
-    let server = &Server::new();
+async fn link_that_new_codes_have_missed_exports_and_erases_nothing() {
+    let server = &Server::of_cluster(&Cluster::at_version(ClusterVersion::V4), |_| {});
     let old = bought(server, 1).await.remove(0);
     let moved = carry(server, &old, &[0], json!({"places": [1]})).await;
     // Stored data has purchases in which only one booking got new codes.
     server.cluster.renew_first_code(&old.id()).await;
+    server.cluster.finalize().await;
 
+    let outdated = link(server, &moved).await;
+    http!(server, bearer(&outdated) GET "/users/me/export" => 401);
+    http!(server, bearer(&outdated) DELETE "/bookings/{moved}/buyer" => 401);
+    http!(server, "organiser" GET "/bookings/{moved}" => .buyer.email == BEA);
+
+    // It can ask for new codes, but only the email has the link that reaches the whole purchase.
+    http!(server, bearer(&outdated) POST "/bookings/{moved}/new-codes" => 200, json omits "orderToken");
     erase_by_link(server, &moved).await;
-
-    http!(server, "organiser" GET "/bookings/{old}" => .buyer.email == BEA);
+    http!(server, "organiser" GET "/bookings/{old}" => lacks BEA);
 }

@@ -173,7 +173,7 @@ async fn accounts_order_gets_no_address_from_staff_after_its_buyer_was_deleted()
 }
 
 #[tokio::test]
-async fn correction_recalls_the_unused_tickets_that_were_sent_on() {
+async fn correction_recalls_the_tickets_that_were_sent_on() {
     let server = Server::new();
     let order = Order::new(&server).await;
     let (path, cy) = (order.path(), account(&server, "cy@example.org").await);
@@ -196,8 +196,12 @@ async fn correction_recalls_the_unused_tickets_that_were_sent_on() {
     http!(server, token_in(cy) GET "/users/me/bookings" => .bookings == []);
     server.app.inventory.user(friend).await.unwrap_err();
     let token = word_after(&email_with(&server, RIGHT, "/orders/").await, "/orders/");
-    let read = http!(server, bearer(token) GET path => .tickets[2].sentTo == "used@example.org");
+    let read = http!(server, bearer(token) GET path => .tickets[2].status == "REDEEMED");
     check!(scan(&server, read.text_at("/tickets/1/code")).await => 200);
+
+    // The stranger who is inside can leave, but not come back.
+    http!(server, "door" POST "/tickets/leave" {"code": used, "door": "North"} => 200);
+    check!(scan(&server, &used).await => 409 "ticket-replaced", .reason == "RECALLED");
 }
 
 async fn sell(server: &Server, who: &str, event: &str, seat: &str) -> Reply {

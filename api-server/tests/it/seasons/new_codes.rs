@@ -1,4 +1,4 @@
-//! New codes for several dates follow the same rules, whether or not the root decides them.
+//! New codes for several dates reach every ticket, and cause one email for each person.
 
 use crate::harness::Server;
 use crate::mime::Part;
@@ -22,16 +22,32 @@ async fn new_codes_through_a_used_date_bring_one_email_with_the_other_dates() {
 }
 
 #[tokio::test]
-async fn new_codes_are_refused_and_change_nothing_if_friends_hold_all_tickets() {
+async fn friend_who_holds_all_dates_gets_their_new_codes_in_one_email() {
     let server = &Server::new();
     let season = Season::open(server).await;
     let alice = Subscriber::new(&season, &[0]).await;
     for date in 0..3 {
         alice.send(date).await;
     }
-    let before = server.cluster.records().await;
 
-    http!(server, "alice" POST ("/bookings/{}/new-codes", alice.booking(0)) => 409 "booking-state-conflict");
+    http!(server, "alice" POST ("/bookings/{}/new-codes", alice.booking(0)) => 200);
 
-    assert_eq!(server.cluster.changed_since(&before).await, []);
+    let emails = emails_to(server, "bo@example.org");
+    assert_eq!(emails.len(), 1);
+    assert_eq!(Part::parse(&emails[0]).all("application/pdf").len(), 3);
+}
+
+#[tokio::test]
+async fn subscriber_leaves_with_the_card_that_was_replaced_while_they_were_inside() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let alice = Subscriber::new(&season, &[0]).await;
+    let (old, event) = (alice.card().await, &season.events[0]);
+    http!(server, "organiser" POST "/tickets/redeem" {"code": old, "eventId": event, "door": "North"} => 200);
+    let new = alice.report_loss(0).await.remove(0);
+
+    http!(server, "organiser" POST "/tickets/leave" {"code": old, "eventId": event, "door": "North"} => 200);
+
+    check!(alice.scan(&old, 0).await => 409 "ticket-replaced");
+    check!(alice.scan(&new, 0).await => 200);
 }

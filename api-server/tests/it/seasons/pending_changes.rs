@@ -1,19 +1,27 @@
 //! Changes of a subscriber's address or codes that are interrupted, or that meet each other.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
 use api_app::auth::orders::current_token;
-use api_app::orders::pending_changes;
+use api_app::operations;
+use api_app::orders::moves::repair;
+use rowlock_client::CLUSTER;
+use rowlock_client::buyers::Correction;
+use rowlock_client::key::request_key;
+use rowlock_client::purchases::{ChangeAction, ChangePart, ChangeTarget, PendingChange};
+use rowlock_client::types::{BookingId, Buyer, UserId};
+use rowlock_proto::ErrorCode;
+use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
+use crate::cluster::Cluster;
 use crate::crash_points::CrashPoint;
 use crate::harness::wait_for;
 use crate::harness::{Reply, Server};
 use crate::mime::Part;
 use crate::support::seasons::{Season, Subscriber};
-use crate::support::transfers::emails_to;
+use crate::support::transfers::{Order, emails_to, scan};
 
 const FIRST: &str = "first@example.org";
 const SECOND: &str = "second@example.org";
@@ -43,53 +51,170 @@ async fn addresses(server: &Server, dates: &[String]) -> Vec<String> {
 
 /// Lets a correction to the second address reach the root alone.
 async fn interrupt_correction(server: &Server, dates: &[String]) {
-    let faults = &server.cluster.faults;
-    for commands in 1..10 {
-        // Once the change is decided, a repeat's first command is for the root.
-        let root = server.app.inventory.order(dates[0].parse().unwrap()).await.unwrap().value;
-        faults
-            .commands_left
-            .store(if root.pending_change.is_some() { 1 } else { commands }, SeqCst);
-        let reply = correct(server, &dates[2], SECOND, "interrupted").await;
-        faults.commands_left.store(u64::MAX, SeqCst);
+    // The email is counted, the operation is stored and decided, and then the root follows.
+    server.stop_after(4);
+    let reply = correct(server, &dates[2], SECOND, "interrupted").await;
+    server.stop_after(u64::MAX);
 
-        assert!(reply.status.is_server_error(), "{}", reply.json);
-        if addresses(server, dates).await[0] == SECOND {
-            break;
-        }
-    }
+    assert!(reply.status.is_server_error(), "{}", reply.json);
     assert_eq!(addresses(server, dates).await, [SECOND, FIRST, FIRST]);
 }
 
-#[tokio::test]
-async fn server_that_starts_later_finishes_an_abandoned_correction() {
-    let crashed = &Server::new();
-    let dates = subscription(crashed).await;
-    interrupt_correction(crashed, &dates).await;
-
-    let server = &Server::resumed(crashed.cluster.copy(), "");
-    wait_for("the correction", async || {
-        pending_changes::round(&server.app, Duration::from_secs(60)).await;
-        (addresses(server, &dates).await == [SECOND; 3]).then_some(())
-    })
-    .await;
+fn subjects(server: &Server, address: &str) -> Vec<String> {
+    let emails = emails_to(server, address).into_iter();
+    emails.map(|email| Part::parse(&email).header("Subject").to_owned()).collect()
 }
 
-#[tokio::test(start_paused = true)]
-async fn server_that_starts_later_does_not_wait_again_for_an_old_correction() {
-    let crashed = &Server::new();
-    let dates = subscription(crashed).await;
-    interrupt_correction(crashed, &dates).await;
-    crashed.cluster.advance(30_000);
-    // The cluster's time advances only with a change.
-    crashed.venue().await;
+#[tokio::test]
+async fn another_server_finishes_an_abandoned_correction_with_its_emails() {
+    let server = &Server::new();
+    let dates = subscription(server).await;
+    server.skip_feeds().await;
+    interrupt_correction(server, &dates).await;
 
-    let server = &Server::resumed(crashed.cluster.copy(), "");
-    for _ in 0..5 {
-        tokio::time::sleep(Duration::from_secs(1)).await;
-        pending_changes::round(&server.app, Duration::ZERO).await;
-    }
+    server.recover().await;
+
     assert_eq!(addresses(server, &dates).await, [SECOND; 3]);
+    assert_eq!(subjects(server, SECOND).len(), 1);
+    assert!(subjects(server, FIRST).contains(&"Another address".to_owned()));
+}
+
+fn buyer(email: &str) -> Buyer {
+    Buyer { email: email.to_owned(), ..Buyer::default() }
+}
+
+fn ids(dates: &[String]) -> Vec<BookingId> {
+    dates.iter().map(|date| date.parse().unwrap()).collect()
+}
+
+/// Like [`subscription`], but the address is entered before the sale, so the purchase has had no change.
+async fn addressed_subscription(server: &Server) -> Vec<String> {
+    server.add_user("alice").await;
+    let season = Season::open(server).await;
+    let held = check!(season.hold("alice", &[0]).await => 201);
+    http!(server, "alice" PUT "/bookings/{held}/buyer" {"email": FIRST} => 200);
+    server.pay(&held, "alice").await;
+
+    let ticket = http!(server, "alice" GET "/bookings/{held}/season" => 200);
+    ticket.texts("/dates/*/bookingId")
+}
+
+#[tokio::test]
+async fn correction_that_an_earlier_release_has_left_is_finished_before_and_after_finalising() {
+    for is_finalised in [false, true] {
+        let old = &Server::of_cluster(&Cluster::at_version(ClusterVersion::V4), |_| {});
+        let dates = addressed_subscription(old).await;
+        let ids = ids(&dates);
+
+        let mut change = PendingChange::new(ids[0], 7, request_key(), ids[2], UserId(9));
+        (change.old_buyer, change.new_buyer) = (Some(buyer(FIRST)), Some(buyer(SECOND)));
+        change.targets = ids.iter().map(|&id| ChangeTarget::new(id, ChangeAction::SetBuyer)).collect();
+        old.cluster.begin_change(ids[0], 0, change, CLUSTER, request_key()).await.unwrap();
+        if is_finalised {
+            old.cluster.finalize().await;
+        }
+
+        let server = &Server::resumed(old.cluster.copy(), "");
+        wait_for("the correction", async || {
+            operations::round(&server.app, Duration::ZERO).await;
+            let root = server.cluster.order(ids[0]).await.unwrap().value;
+            root.pending_change.is_none().then_some(())
+        })
+        .await;
+
+        assert_eq!(addresses(server, &dates).await, [SECOND; 3]);
+        assert_eq!(subjects(server, SECOND).len(), 1);
+    }
+}
+
+#[tokio::test]
+async fn only_the_buyer_of_one_booking_changes_before_finalising() {
+    let server = &Server::of_cluster(&Cluster::at_version(ClusterVersion::V4), |_| {});
+    let dates = addressed_subscription(server).await;
+    check!(correct(server, &dates[1], SECOND, "several").await => .code == "upgrade-not-finalized");
+    assert_eq!(addresses(server, &dates).await, [FIRST; 3]);
+
+    let order = Order::new(server).await;
+    let id = order.paid.id();
+    let renewed = http!(server, bearer(order.token) POST "/bookings/{id}/new-codes" => 200);
+    check!(correct(server, &id, SECOND, "one").await => 200);
+
+    check!(scan(server, renewed.text_at("/tickets/0/code")).await => 409 "ticket-replaced");
+    assert_eq!(subjects(server, SECOND).len(), 1);
+}
+
+#[tokio::test]
+async fn program_cannot_change_the_buyer_or_the_card_of_one_date() {
+    let server = &Server::new();
+    let dates = subscription(server).await;
+    let (client, id) = (&server.cluster, ids(&dates)[1]);
+    let order = client.booking_now(id).await;
+    let version = order.extras.tickets.first().map_or(0, |ticket| ticket.version);
+
+    let recall = Correction::RecallTickets;
+    let answers = [
+        client.set_buyer(id, Some(buyer(SECOND)), CLUSTER).await.map(drop),
+        client.correct_buyer(id, buyer(FIRST), recall, CLUSTER, request_key()).await.map(drop),
+        client.transfer_ticket(id, 0, version, order.user, order.user, request_key()).await.map(drop),
+    ];
+
+    for answer in answers {
+        assert_eq!(answer.unwrap_err().code(), Some(ErrorCode::NotAllowed));
+    }
+    assert_eq!(client.booking_now(id).await, order);
+}
+
+/// Leaves a change on one date alone, as a restore does whose shards end at different times.
+async fn divide(server: &Server, date: BookingId, action: ChangeAction, buyer: Option<Buyer>) {
+    let epoch = server.cluster.order(date).await.unwrap().value.purchase.epoch + 1;
+    let mut part = ChangePart::new(epoch, action);
+    part.buyer = buyer;
+    server.cluster.follow_change(date, part, CLUSTER, request_key()).await.unwrap();
+}
+
+/// Runs the check that follows a restore.
+async fn repair(server: &Server) {
+    repair::check_for_search(&server.app, "test").await.unwrap();
+}
+
+#[tokio::test]
+async fn dates_follow_the_correction_that_a_restore_has_kept_on_one() {
+    for kept_on in [0, 2] {
+        let server = &Server::new();
+        let dates = addressed_subscription(server).await;
+        let codes = async |date: usize| {
+            let order = http!(server, "alice" GET ("/bookings/{}", dates[date]) => 200);
+            order.text_at("/tickets/0/code").to_owned()
+        };
+        let stolen = codes(1).await;
+        divide(server, ids(&dates)[kept_on], ChangeAction::SetBuyer, Some(buyer(SECOND))).await;
+        let kept = codes(kept_on).await;
+
+        repair(server).await;
+
+        assert_eq!(addresses(server, &dates).await, [SECOND; 3]);
+        check!(scan(server, &stolen).await => 409 "ticket-replaced");
+        check!(scan(server, &kept).await => 200);
+        assert_eq!(subjects(server, SECOND).len(), 1);
+    }
+}
+
+#[tokio::test]
+async fn repair_of_a_corrected_name_or_an_erasure_keeps_the_codes() {
+    let renamed = Buyer { name: "Alice Berg".to_owned(), ..buyer(FIRST) };
+    for (action, wanted) in [(ChangeAction::SetBuyer, Some(renamed)), (ChangeAction::Erase, None)] {
+        let server = &Server::new();
+        let dates = addressed_subscription(server).await;
+        let order = http!(server, "alice" GET ("/bookings/{}", dates[1]) => 200);
+        divide(server, ids(&dates)[2], action, wanted.clone()).await;
+
+        repair(server).await;
+
+        for id in ids(&dates) {
+            assert_eq!(server.cluster.booking_now(id).await.extras.buyer.as_deref(), wanted.as_ref());
+        }
+        check!(scan(server, order.text_at("/tickets/0/code")).await => 200);
+    }
 }
 
 #[tokio::test]
@@ -110,10 +235,11 @@ async fn correction_that_was_overtaken_changes_nothing_and_can_be_repeated() {
     let server = &Server::new();
     let dates = subscription(server).await;
     let gate = CrashPoint::new(0);
-    *server.cluster.faults.before_order_change.lock().unwrap() = Some(gate.clone());
+    *server.cluster.faults.before_command.lock().unwrap() = Some(gate.clone());
 
     let (slow, ()) = tokio::join!(correct(server, &dates[0], SECOND, "slow"), async {
         gate.stopped().await;
+        *server.cluster.faults.before_command.lock().unwrap() = None;
         check!(correct(server, &dates[2], THIRD, "quick").await => 200);
         gate.open();
     });
@@ -227,7 +353,8 @@ async fn correction_during_any_step_of_a_move_replaces_the_card_on_the_new_date(
         let (old_card, new_date) = (alice.card().await, server.event().await);
 
         // The correction has read the purchase before the move begins.
-        let correction_gate = stop_next_command(server);
+        let correction_gate = CrashPoint::new(0);
+        *server.cluster.faults.before_command.lock().unwrap() = Some(correction_gate.clone());
         let finished = tokio::sync::Notify::new();
         let correction = async {
             check!(correct(server, alice.booking(0), SECOND, "correction").await => 200);
@@ -235,6 +362,7 @@ async fn correction_during_any_step_of_a_move_replaces_the_card_on_the_new_date(
         };
         let paused_move = async {
             correction_gate.stopped().await;
+            *server.cluster.faults.before_command.lock().unwrap() = None;
             let mut gate = stop_next_command(server);
             let pause = async {
                 for _ in 0..steps_done {

@@ -6,7 +6,7 @@ use api_documents::tickets;
 use rowlock_client::types::RequestKey;
 use serde_json::{Value, json};
 
-use crate::harness::{Server, until};
+use crate::harness::Server;
 use crate::mime::Part;
 use crate::pdf;
 use crate::support::ticket_emails::{ANN, Theatre, token};
@@ -36,28 +36,6 @@ async fn p7_email_written_in_the_middle_of_a_renewal_is_followed_by_one_with_all
     assert_eq!(later.len(), 1);
     let order = http!(theatre.server, "ann" GET "/bookings/{paid}" => success);
     assert_carries(&later[0], &[order.at("/tickets/0"), order.at("/tickets/1")]);
-}
-
-#[tokio::test]
-async fn feed_that_reads_the_first_new_code_waits_for_the_last_and_sends_one_email() {
-    let theatre = Theatre::new("Tosca").await;
-    let (server, paid) = (&theatre.server, theatre.buy(&[0, 1]).await);
-    let (inventory, faults) = (&server.app.inventory, &server.cluster.faults);
-    let id = paid.id().parse().unwrap();
-    let ann = inventory.booking(id).await.unwrap().value.user;
-    inventory.transfer_ticket(id, 0, 0, ann, ann, RequestKey(7)).await.unwrap();
-
-    faults.record_calls();
-    let has_looked = || faults.recorded_calls().iter().any(|call| call == "GetRequestKey");
-    let renew_last = async {
-        until("the feed's look at the tickets", async || has_looked()).await;
-        inventory.transfer_ticket(id, 1, 0, ann, ann, RequestKey(7)).await.unwrap();
-    };
-    tokio::join!(Box::pin(server.send_emails()), Box::pin(renew_last));
-
-    let email = theatre.email(ANN, "New ticket codes").await;
-    let order = http!(server, "ann" GET "/bookings/{paid}" => success);
-    assert_carries(&email, &[order.at("/tickets/0"), order.at("/tickets/1")]);
 }
 
 #[tokio::test]

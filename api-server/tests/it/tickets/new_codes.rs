@@ -1,4 +1,4 @@
-//! New codes for an order of one date end every code that can still admit, and cause one email.
+//! New codes for an order of one date end every code and link, and cause one email for each person.
 
 use rowlock_client::CLUSTER;
 use rowlock_client::risk::Reason;
@@ -119,21 +119,45 @@ async fn new_codes_during_a_review_outlast_it() {
 }
 
 #[tokio::test]
-async fn new_codes_for_a_visitor_who_has_stepped_out_leave_a_friends_ticket() {
+async fn visitor_who_is_inside_leaves_with_the_old_code_and_needs_the_new_one_to_come_back() {
     let server = &Server::new();
     let order = Order::new(server).await;
-    check!(order.send(1, BEN).await => 200);
-    let bens = code_behind(server, &emailed_link(server, BEN).await).await;
-    step_out(server, order.first_code(0)).await;
+    let old = order.first_code(0);
+    check!(scan(server, old).await => 200);
 
-    http!(server, bearer(order.token) POST ("{}/new-codes", order.path()) => 200);
+    let renewed = http!(server, bearer(order.token) POST ("{}/new-codes", order.path()) => 200);
 
-    check!(scan(server, &bens).await => 200);
-    check!(scan(server, order.first_code(2)).await => 409 "ticket-replaced");
+    // The admission stays, so the new code admits no second person.
+    check!(scan(server, code_in(&renewed, 0)).await => 409 "ticket-redeemed");
+    http!(server, "door" POST "/tickets/leave" {"code": old, "door": "North"} => 200);
+    check_replaced(&order, &renewed).await;
+    http!(server, "door" POST "/tickets/leave" {"code": old, "door": "North"} => 409 "ticket-replaced");
 }
 
 #[tokio::test]
-async fn friend_is_told_that_a_ticket_which_was_let_out_counts_as_used() {
+async fn new_codes_end_the_link_while_a_friend_holds_all_tickets() {
+    let server = &Server::new();
+    let order = Order::new(server).await;
+    check!(order.send(0, BEN).await => 200);
+    let bens = code_behind(server, &emailed_link(server, BEN).await).await;
+    for place in 1..3 {
+        check!(order.send(place, BEN).await => 200);
+    }
+
+    let renewed = http!(server, bearer(order.token) POST ("{}/new-codes", order.path()) => 200);
+
+    check!(order.take_back(0).await => 401);
+    check!(only_email(server, ANN).await => has renewed.text_at("/orderToken"));
+
+    check!(scan(server, &bens).await => 409 "ticket-replaced");
+    let email = only_email(server, BEN).await;
+    let link = email.split_once("/t/").unwrap().1.split_whitespace().next().unwrap();
+    let shown = http!(server, anyone GET "/ticket-links/{link}" => 200);
+    check!(scan(server, code_in(&shown, 0)).await => 200);
+}
+
+#[tokio::test]
+async fn friend_replaces_the_codes_of_used_tickets_too() {
     let (server, event) = Server::with_event().await;
     let server = &server;
     server.add_user("bob").await;
@@ -143,15 +167,16 @@ async fn friend_is_told_that_a_ticket_which_was_let_out_counts_as_used() {
     }
     let given = http!(server, "bob" GET "/bookings/{paid}" => 200);
     step_out(server, code_in(&given, 0)).await;
+    check!(scan(server, code_in(&given, 1)).await => 200);
 
     let renewed = http!(server, "bob" POST "/bookings/{paid}/new-codes" => 200);
 
-    check!(only_email(server, "bob@example.com").await => text counts {"· used": 1});
-    check!(scan(server, code_in(&given, 1)).await => 409 "ticket-replaced");
-
-    // With the other ticket inside, no code is left that could be replaced.
-    check!(scan(server, code_in(&renewed, 1)).await => 200);
-    http!(server, "bob" POST "/bookings/{paid}/new-codes" => 409 "booking-state-conflict");
+    only_email(server, "bob@example.com").await;
+    http!(server, "door" POST "/tickets/leave" {"code": code_in(&given, 1), "door": "North"} => 200);
+    for place in 0..2 {
+        check!(scan(server, code_in(&given, place)).await => 409 "ticket-replaced");
+        check!(scan(server, code_in(&renewed, place)).await => 200);
+    }
 }
 
 #[tokio::test]
