@@ -17,6 +17,7 @@ use crate::auth::identities::{self, Identity};
 use crate::auth::orders;
 use crate::identity::caller::Caller;
 use crate::layout::Layout;
+use crate::orders::personal_data::unpaid_orders_of_account;
 use crate::seasons::renewal_reference;
 use crate::tickets::friends;
 
@@ -53,7 +54,11 @@ impl PersonalData {
         if let Some(id) = caller.order {
             let purchase = purchases::read(app, id).await?;
             let actor = purchases::actor(app, caller, &purchase, (Permission::Sell, false)).await?;
-            for order in purchase.open_to(&actor).collect::<Vec<_>>() {
+            if purchase.is_link_outdated(&actor) {
+                return Err(orders::link_replaced());
+            }
+
+            for order in purchase.buyers_bookings().collect::<Vec<_>>() {
                 data.add_booking(app, order.booking.clone(), BookingRole::Buyer).await?;
             }
             return Ok(data);
@@ -74,10 +79,11 @@ impl PersonalData {
         let is_not_sold_by_user =
             |order: &StoredOrder| Owner::of(order).claim_of(user) != Claim::WhileSeller;
         let own = orders::listed_bookings(app, user, BOOKINGS_MAX, is_not_sold_by_user).await?;
-        let (by_address, friends) = match orders::verified_email(app, user).await?.value {
+        let email = orders::verified_email(app, user).await?.value;
+        let (by_address, friends) = match &email {
             Some(email) => (
-                orders::all_bookings_of_address(app, &email, BOOKINGS_MAX).await?,
-                friends::with_address(app, &email).await?,
+                orders::all_bookings_of_address(app, email, BOOKINGS_MAX).await?,
+                friends::with_address(app, email).await?,
             ),
             None => (Vec::new(), Vec::new()),
         };
@@ -92,6 +98,11 @@ impl PersonalData {
         for (_, StoredOrder { booking, .. }) in by_address {
             if booking.user != user || own.iter().all(|(_, it)| it.id != booking.id) {
                 self.add_booking(app, booking, BookingRole::Buyer).await?;
+            }
+        }
+        for order in Box::pin(unpaid_orders_of_account(app, user, email.as_deref())).await? {
+            if self.bookings.iter().all(|known| known.booking.id != order.id) {
+                self.add_booking(app, order.booking, BookingRole::Buyer).await?;
             }
         }
         for friend in friends {

@@ -1,92 +1,29 @@
 //! Accounts: registration, sign-in, profiles, password changes, API keys, the export of personal data, and deletion.
 
 pub mod api_keys;
+pub(crate) mod deletion;
 pub mod export;
 pub mod issuer_accounts;
 mod key_quotas;
+pub(crate) mod password_change;
+pub(crate) mod registration;
 
 use api_base::problem::Problem;
-use rowlock_client::accounts::{Account, PasswordProof};
+use rowlock_client::accounts::Account;
 use rowlock_client::types::{User, UserEntry};
 use rowlock_client::{Answered, Error, key};
 use rowlock_proto::{ErrorCode, UserId};
 
+pub use self::deletion::delete;
+pub use self::password_change::change_password;
+pub use self::registration::{Registration, register};
 use crate::access::find;
 use crate::app::{App, Call};
-use crate::auth::emails::{self, Change};
-use crate::auth::identities;
-use crate::auth::person::{check_email, check_name, check_phone};
 use crate::auth::sessions::{self, Session, check_password};
-use crate::delivery::email_queue::Recipient;
 use crate::identity::caller::Caller;
-use crate::identity::passwords::{self, BYTES_MAX};
+use crate::identity::passwords::BYTES_MAX;
 use crate::limits::rate_limit::{self, Policy};
-use crate::orders::personal_data;
-use crate::organisations;
 use crate::request::Request;
-
-/// Data that a user registers with.
-#[derive(Clone)]
-#[expect(missing_debug_implementations, reason = "the password must not be printed")]
-pub struct Registration {
-    pub email: String,
-    pub password: String,
-    pub first_name: String,
-    pub last_name: String,
-    pub phone: String,
-}
-
-pub async fn register(
-    app: &App,
-    registration: Registration,
-    request: &Request,
-) -> Result<Session, Problem> {
-    let Registration { email, password, first_name, last_name, phone } = registration;
-    let email = key::normal_email(&email);
-    check_email(&email)?;
-    passwords::check(&password)?;
-    check_name("firstName", &first_name)?;
-    check_name("lastName", &last_name)?;
-    check_phone(&phone)?;
-    // The id and the salt come from the request, so that a retry creates the same account.
-    let id = UserId::new(key::email_slot(&email), request.id());
-    let password_hash = app.passwords.hash(password, request.salt(email.as_bytes())).await?;
-    let doc = User {
-        email: email.clone(),
-        password_hash: password_hash.clone(),
-        first_name,
-        last_name,
-        phone,
-        created_ms: 0,
-    };
-    match app.inventory.register_user(id, doc.clone(), id, request.key()).await {
-        Ok(_) => {}
-        Err(Error::Refused(refusal)) if refusal.code == ErrorCode::EmailTaken => {
-            let found = app.inventory.user_by_email(&email).await?.value;
-            return Err(if found.id == id {
-                Problem::key_reused()
-            } else {
-                Problem::new(
-                    ErrorCode::EmailTaken,
-                    "an account with this email address already exists",
-                )
-            });
-        }
-        Err(error) => return Err(error.into()),
-    }
-    let user = app.inventory.user(id).await;
-    let user = user.map_err(|error| Problem::from(error).after_side_effect())?.value;
-    let same = user.user.first_name == doc.first_name
-        && user.user.last_name == doc.last_name
-        && user.user.phone == doc.phone;
-    if !same {
-        return Err(Problem::key_reused());
-    }
-    emails::send_verification(app, &user).await.map_err(Problem::after_side_effect)?;
-    sessions::open(app, user, 0, session_seed(app, request))
-        .await
-        .map_err(Problem::after_side_effect)
-}
 
 pub async fn sign_in(
     app: &App,
@@ -156,87 +93,9 @@ pub async fn profile(call: &Call) -> Result<Option<Answered<Profile>>, Problem> 
     Ok(found)
 }
 
-/// Sets a new password for a user who gives the current one. Ends all sessions, and starts a new one. With
-/// `revoke_keys`, all API keys of the user are revoked.
-pub async fn change_password(
-    call: &Call,
-    current: String,
-    new: String,
-    revoke_keys: bool,
-) -> Result<Session, Problem> {
-    let Call { app, caller, request } = call;
-    let user = caller.user;
-    passwords::check(&new)?;
-    let account = app.inventory.account(user).await?.value;
-    let (mut passwords, keys) = (account.passwords, account.api_keys.len());
-    let entry = app.inventory.user(user).await?.value;
-    let hash = app.passwords.hash(new, request.salt(&user.to_bytes())).await?;
-    // The salt is derived from the request, so an equal hash means that this is a retry of a completed request.
-    if entry.user.password_hash != hash {
-        if app.is_resumed() {
-            let detail =
-                "the password was changed again after this request; sign in with the latest one";
-            return Err(Problem::new(ErrorCode::CredentialsChanged, detail));
-        }
-        check_password(app, &entry, current).await?;
-        app.inventory.set_password(user, hash, PasswordProof::Passwords(passwords)).await?;
-        app.sessions.invalidate(user);
-        passwords += 1;
-    }
-
-    // A repeat sends the alert too, since its first attempt may have failed here. That failure must not spare the keys.
-    let left = if revoke_keys { 0 } else { keys };
-    let alerted = emails::send_change_alert(app, user, Change::PasswordChanged(left)).await;
-    if revoke_keys {
-        // Read again: a key may have been created while the password was checked.
-        let account = app.inventory.account(user).await;
-        let account = account.map_err(|error| Problem::from(error).after_side_effect())?.value;
-        for (id, _) in account.api_keys {
-            let revoked = app.inventory.set_api_key(user, id, None).await;
-            revoked.map_err(|error| Problem::from(error).after_side_effect())?;
-        }
-    }
-    alerted.map_err(Problem::after_side_effect)?;
-
-    sessions::open(app, entry, passwords, session_seed(app, request))
-        .await
-        .map_err(Problem::after_side_effect)
-}
-
 /// Returns the seed of a session: a repeated request gets the same seed, and only our servers can derive it.
 fn session_seed(app: &App, request: &Request) -> [u8; 32] {
     app.tokens.derive_secret("session", &[&request.bytes(3)])
-}
-
-/// Deletes a user's personal data; their bookings stay, under an anonymous id.
-pub async fn delete(call: &Call, password: String) -> Result<(), Problem> {
-    let Call { app, caller, request } = call;
-    let user = caller.user;
-    // If the account is deleted already, this request is a retry: the response was lost, or the first attempt stopped
-    // halfway.
-    if !app.inventory.account(user).await?.value.deleted {
-        let entry = app.inventory.user(user).await?.value;
-        if has_password(&entry.user) {
-            check_password(app, &entry, password).await?;
-        } else if !has_signed_in_recently(app, caller).await? {
-            return Err(sign_in_again_problem());
-        }
-        organisations::leave_all(call).await?;
-        let buyers = Box::pin(personal_data::delete_buyers_of_account(app, user)).await;
-        buyers.map_err(Problem::after_side_effect)?;
-        for recipient in [Recipient::Address(entry.user.email), Recipient::User(user)] {
-            let erased = app.email_queue.erase(&app.inventory, recipient).await;
-            erased.map_err(|error| Problem::from(error).after_side_effect())?;
-        }
-        let deleted = app.inventory.delete_user(user).await;
-        app.sessions.invalidate(user);
-        deleted.map_err(|error| Problem::from(error).after_side_effect())?;
-    }
-    let unlinked = Box::pin(identities::delete_all(app, request, user)).await;
-    unlinked.map_err(|error| Problem::from(error).after_side_effect())?;
-    let forgotten = app.inventory.forget_user_list(user).await;
-    forgotten.map_err(|error| Problem::from(error).after_side_effect())?;
-    Ok(())
 }
 
 /// Time after signing in during which users aren't asked for their password again.

@@ -1,8 +1,8 @@
 //! Deletes buyers' names and addresses: on request, with their account, and some time after their last date.
 //!
-//! Issued receipts are never changed. Every step can be repeated, so a request that fails halfway is sent again.
+//! Issued receipts are never changed. Every step can be repeated, which an operation or the next daily run does.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::HashSet;
 use std::time::Duration;
 
 use api_base::problem::Problem;
@@ -13,12 +13,13 @@ use api_domain::purchase::Purchase;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use rowlock_client::Error;
-use rowlock_client::types::{BookingId, Event, EventId, ShardId, UserId};
+use rowlock_client::types::{BookingId, BookingState, Event, EventId, RequestKey, ShardId, UserId};
 use rowlock_facts::job_consumers::BUYER_EXPIRY;
 use tokio_util::sync::CancellationToken;
 
-use super::pending_changes::{self, current_purchase};
+use super::pending_changes::{self, Source, current_purchase, decision, purchase_to_change};
 use super::renewals::replaced_offers;
+use crate::access::find;
 use crate::app::duties::{Duties, Duty};
 use crate::app::supervisor::supervise;
 use crate::app::{App, job_leases};
@@ -40,39 +41,20 @@ const RETRY_AFTER: Duration = Duration::from_secs(10 * 60);
 const PAUSE: Duration = Duration::from_millis(20);
 const PAGE_ITEMS: u32 = 500;
 
-/// The reason for an erasure that nobody has asked for directly.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Erasure {
-    WithAccount,
-    /// The daily run repeats what is left. A pending change would take each old event out of the archive.
-    Expired,
-    /// The buyer of the order that has replaced this offer is about to change. A repeat of that request erases what is left.
-    Replaced,
+/// Erases what is stored about a booking's buyer outside the booking.
+pub(super) async fn erase_copies(app: &App, order: &StoredOrder) -> Result<(), Problem> {
+    Box::pin(renewal_reference::erase(app, order)).await?;
+    Ok(app.email_queue.erase(&app.inventory, Recipient::Buyer(order.id)).await?)
 }
 
-/// Erases a purchase's buyer, and returns the bookings that had them.
-async fn forget_buyer(
-    app: &App,
-    purchase: &Purchase,
-    erasure: Erasure,
-) -> Result<Vec<BookingId>, Problem> {
-    let bookings: Vec<_> = purchase.buyers_bookings().map(|order| order.id).collect();
-    for &id in &bookings {
-        app.email_queue.erase(&app.inventory, Recipient::Buyer(id)).await?;
-    }
-
+/// Erases a purchase's buyer booking by booking, for work that is repeated until nothing is left.
+async fn forget_buyer(app: &App, purchase: &Purchase) -> Result<(), Problem> {
     for order in Vec::from_iter(purchase.buyers_bookings()) {
-        Box::pin(renewal_reference::erase(app, order)).await?;
+        Box::pin(erase_copies(app, order)).await?;
     }
 
     let key = Request::of_erasure(purchase.named().id).key();
-    if erasure == Erasure::WithAccount && purchase.is_decided_by_root() {
-        let begins = purchase.begin_forgetting_buyer(pending_changes::decision(key));
-        pending_changes::carry_out(app, purchase.root().id, begins, key).await?;
-    } else {
-        purchase::apply(app, purchase.forget_buyer(), key).await.check()?;
-    }
-    Ok(bookings)
+    purchase::apply(app, purchase.forget_buyer(), key).await.check()
 }
 
 /// Erases the buyers of the ended renewals that `root` has replaced. Call it before the name or address of `root` changes.
@@ -83,7 +65,7 @@ pub(super) async fn forget_replaced_offers(app: &App, root: &StoredOrder) -> Res
 
     for offer in offers {
         let purchase = Box::pin(current_purchase(app, offer)).await?;
-        Box::pin(forget_buyer(app, &purchase, Erasure::Replaced)).await?;
+        Box::pin(forget_buyer(app, &purchase)).await?;
     }
     Ok(())
 }
@@ -92,8 +74,10 @@ pub(super) async fn forget_replaced_offers(app: &App, root: &StoredOrder) -> Res
 /// the address, and shows no booking whose buyer has another one.
 pub async fn forget_unused_address(app: &App, email: &str) {
     let forget = async {
-        if orders::all_bookings_of_address(app, email, 1).await?.is_empty()
-            && let Some(guest) = app.inventory.guest(email).await?
+        let has_address = |order: &StoredOrder| buyer_email(order) == Some(email);
+        if let Some(guest) = app.inventory.guest(email).await?
+            && orders::all_bookings_of_address(app, email, 1).await?.is_empty()
+            && unpaid_orders(app, guest, has_address).await?.is_empty()
         {
             app.email_queue.erase(&app.inventory, Recipient::Guest(email.to_owned())).await?;
             // The user goes first, so that a later purchase gets a new list.
@@ -119,40 +103,100 @@ async fn end_renewal(app: &App, lead: &StoredOrder) -> Result<(), Problem> {
     }
 }
 
-/// Deletes the buyers of a user's bookings, and those with the user's verified email address, whose open renewals end.
-pub(crate) async fn delete_buyers_of_account(app: &App, user: UserId) -> Result<(), Problem> {
-    let is_named =
-        |it: &StoredOrder| Owner::of(it).customer() == Some(user) && it.extras.buyer.is_some();
+/// Returns the `wanted` orders among those that were unpaid when they were listed for a user.
+async fn unpaid_orders(
+    app: &App,
+    user: UserId,
+    wanted: impl Fn(&StoredOrder) -> bool,
+) -> Result<Vec<StoredOrder>, Problem> {
+    let mut found = Vec::new();
+    for id in app.inventory.unpaid_bookings(user).await? {
+        let order = find::optional(app.inventory.order(id).await)?;
+        found.extend(order.map(|order| order.value).filter(&wanted));
+    }
+    Ok(found)
+}
+
+fn names_buyer_for(order: &StoredOrder, user: UserId) -> bool {
+    Owner::of(order).customer() == Some(user) && order.extras.buyer.is_some()
+}
+
+/// Returns the unpaid holds that have an account's personal data, and that its lists may not show: its own, and those with
+/// its verified address.
+pub(crate) async fn unpaid_orders_of_account(
+    app: &App,
+    user: UserId,
+    email: Option<&str>,
+) -> Result<Vec<StoredOrder>, Problem> {
+    let mut found = unpaid_orders(app, user, |order| names_buyer_for(order, user)).await?;
+    if let Some(email) = email
+        && let Some(guest) = app.inventory.guest(email).await?
+    {
+        found.extend(unpaid_orders(app, guest, |order| buyer_email(order) == Some(email)).await?);
+    }
+    Ok(found)
+}
+
+/// Returns all orders whose buyer is deleted with an account. Some may be there twice.
+async fn orders_of_account(
+    app: &App,
+    user: UserId,
+    email: Option<&str>,
+) -> Result<Vec<StoredOrder>, Problem> {
+    // A list leaves out the newest bookings of a shard that does not answer, and they would keep their buyer for good.
+    if !app.inventory.user_list(user, None, 0, 1).await?.value.silent.is_empty() {
+        return Err(Error::Unavailable { reason: "a shard does not answer".to_owned() }.into());
+    }
+
+    let is_named = |order: &StoredOrder| names_buyer_for(order, user);
     let mut listed = orders::listed_bookings(app, user, usize::MAX, is_named).await?;
-    let email = orders::verified_email(app, user).await?.value;
-    if let Some(email) = &email {
+    if let Some(email) = email {
         listed.extend(orders::all_bookings_of_address(app, email, usize::MAX).await?);
     }
 
-    let mut erased = HashSet::new();
-    let mut addresses = BTreeSet::from_iter(email.clone());
-    for (_, order) in listed {
-        addresses.extend(buyer_email(&order).map(str::to_owned));
-        if holds::is_open_renewal(&order) {
+    let mut found: Vec<_> = listed.into_iter().map(|(_, order)| order).collect();
+    found.extend(Box::pin(unpaid_orders_of_account(app, user, email)).await?);
+    Ok(found)
+}
+
+/// Erases the buyer of an order's purchase as an operation of its own, unless that is done. Nobody is told.
+pub(super) async fn erase_buyer(app: &App, id: BookingId, key: RequestKey) -> Result<(), Problem> {
+    let Some(order) = find::optional(app.inventory.order(id).await)? else { return Ok(()) };
+    if order.value.extras.buyer.is_none() {
+        return Ok(());
+    }
+
+    let purchase = Box::pin(purchase_to_change(app, order.value)).await?;
+    let plan = (purchase.plan_erasure(decision(key)), Source::Request);
+    Box::pin(pending_changes::carry_out(app, plan, purchase.named().event, key)).await.map(drop)
+}
+
+/// Deletes the buyers of a user's bookings, and those with the user's verified email address, whose open renewals end.
+pub(crate) async fn delete_buyers_of_account(
+    app: &App,
+    request: &Request,
+    user: UserId,
+) -> Result<(), Problem> {
+    let email = orders::verified_email(app, user).await?.value;
+
+    for order in Box::pin(orders_of_account(app, user, email.as_deref())).await? {
+        // An earlier run may have released only the first date.
+        let leads_renewal = order.ledger.season.as_ref().is_some_and(|it| it.renewal && it.lead.is_none());
+        if leads_renewal && matches!(order.state, BookingState::Held | BookingState::Released) {
             Box::pin(end_renewal(app, &order)).await?;
         }
         // The offers to the verified address are all listed.
         if buyer_email(&order) != email.as_deref() {
             Box::pin(forget_replaced_offers(app, &order)).await?;
         }
-        if !erased.contains(&order.id) {
-            let purchase = Box::pin(current_purchase(app, order)).await?;
-            erased.extend(Box::pin(forget_buyer(app, &purchase, Erasure::WithAccount)).await?);
-        }
+        Box::pin(erase_buyer(app, order.id, request.for_part(order.id).key())).await?;
     }
 
     if let Some(email) = &email {
         for friend in friends::with_address(app, email).await? {
             Box::pin(friends::forget_keeping_sender(app, friend)).await?;
         }
-    }
-    for address in addresses {
-        forget_unused_address(app, &address).await;
+        forget_unused_address(app, email).await;
     }
     Ok(())
 }
@@ -275,7 +319,7 @@ async fn expire_purchase(
         }
     }
 
-    Box::pin(forget_buyer(app, &purchase, Erasure::Expired)).await?;
+    Box::pin(forget_buyer(app, &purchase)).await?;
     if let Some(email) = buyer_email(order) {
         forget_unused_address(app, email).await;
     }

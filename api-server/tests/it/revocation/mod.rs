@@ -1,6 +1,7 @@
 //! Access that must end: links, codes, invitations and sign-ins.
 
 mod accounts;
+mod interrupted;
 mod orders;
 mod organisations;
 mod renewals;
