@@ -5,14 +5,8 @@ use std::sync::Arc;
 
 use api_base::money::{self, Amount, Decimal};
 use api_base::problem::Problem;
-use api_base::time;
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use rowlock_client::types::{
-    Event, EventId, EventPatch, EventPlace, EventSpec, EventState, OrganisationId, Venue,
-    VenueEntry,
-};
-use rowlock_client::{Answered, Error};
-use rowlock_facts::hall_changes;
+use rowlock_client::Answered;
+use rowlock_client::types::{Event, EventId, EventSpec, EventState, OrganisationId, Venue};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::seat_map::Category;
 use serde::Deserialize;
@@ -21,7 +15,9 @@ use utoipa::ToSchema;
 
 use super::clashes::{Clash, HallTime};
 use super::code_dates::MovedEnd;
-use super::{lifecycle, reschedule};
+use super::drafts::Draft;
+use super::edit::Edit;
+use super::lifecycle;
 use crate::access::max_age::Reads;
 use crate::access::sold_by::{self, SoldBy};
 use crate::access::{self, Permission, find};
@@ -30,14 +26,12 @@ use crate::app::{App, Call, Unchecked};
 use crate::delivery::email_queue::Backlog;
 use crate::fields::{self, check_length, parse_time};
 use crate::identity::caller::Caller;
-use crate::layout::{Layout, encode_map};
+use crate::layout::Layout;
 
 const DESCRIPTION_BYTES_MAX: usize = 16_384;
 const URL_BYTES_MAX: usize = 1_024;
 pub const HOLD_SECONDS: u64 = 600;
 const HOLD_SECONDS_MAX: u64 = 2 * 60 * 60;
-/// Maximum concurrent event updates after a venue changes.
-const CONCURRENT_UPDATES_MAX: usize = 16;
 /// Highest price of a seat, in minor units.
 const PRICE_MAX: u64 = 100_000_000_000;
 
@@ -254,55 +248,20 @@ pub async fn create(
     fingerprint: &[u8; 32],
     new: NewEvent,
 ) -> Result<EventId, Problem> {
-    create_draft(&call.to_check(), fingerprint, new).await
+    let call = &call.to_check();
+    let draft = draft_of(call, fingerprint, new).await?;
+    let id = draft.id();
+    Box::pin(draft.create(call)).await?;
+    Ok(id)
 }
 
-/// Creates a draft event. Its id is derived from the request, so a retry creates the same event.
-/// `body` is the fingerprint of the request body.
-pub(crate) async fn create_draft(
-    call: &Call,
-    body: &[u8; 32],
-    new: NewEvent,
-) -> Result<EventId, Problem> {
+/// Checks a new event. Its id is derived from the request, so a retry creates the same event. `body` is the fingerprint
+/// of the request's body.
+pub(crate) async fn draft_of(call: &Call, body: &[u8; 32], new: NewEvent) -> Result<Draft, Problem> {
     let Call { app, caller, request } = call;
-    let seller = new.sold_by.filter(|it| *it == SoldBy::Api);
-    let (spec, layout) = check_draft(app, caller, new).await?;
-    let id = EventId(request.id());
-    let (venue, organisation, currency) = (spec.venue, spec.organisation, spec.currency.clone());
-    let date = (id, venue, spec.map);
-    let bytes = encode_map(&layout.map)?;
-    app.inventory.put_seat_map(id.slot(), &bytes, caller.user).await?;
-    let key = request.with_body(body).key();
-    match app.inventory.create_event(id, spec, caller.user, key).await {
-        Ok(_) => {}
-        // Either this is a retry and the event was edited since, or the key was reused with another
-        // body.
-        Err(error) if error.code() == Some(ErrorCode::EventExists) && request.repeatable => {
-            let existing = app.inventory.event(id).await?;
-            let subject = (id.slot(), id.0);
-            let known =
-                app.idempotency_cache.is_request_of(&app.inventory, subject, key, existing.at);
-            // If the first key is unknown, the bodies are compared in what no edit can change.
-            let first = &existing.value.spec;
-            let same = known.await?.unwrap_or_else(|| {
-                (first.venue, first.organisation, &first.currency)
-                    == (venue, organisation, &currency)
-            });
-            if !same {
-                return Err(Problem::key_reused());
-            }
-        }
-        Err(error) => return Err(error.into()),
-    }
-    sold_by::store(call, id, seller).await?;
-    Box::pin(hall_changes::record_new_date(
-        &app.inventory,
-        date,
-        caller.user.into(),
-        request.step_key(),
-    ))
-    .await?;
-    Ok(id)
+    let seller = new.sold_by;
+    let (spec, _) = check_draft(app, caller, new).await?;
+    Ok(Draft::new(EventId(request.id()), request.with_body(body).key(), spec, seller))
 }
 
 pub async fn update(
@@ -336,9 +295,10 @@ pub async fn update(
             parse_prices(given, &layout, &event.spec.currency)?
         }
     };
-    // The venue's details may have changed since the event was created.
-    let venue = app.inventory.venue(event.spec.venue).await?.value.venue;
-    let patch = EventPatch {
+
+    let edit = Edit {
+        event: event.id.0,
+        organisation: event.spec.organisation.map(|id| id.0),
         name: change.name,
         description: change.description,
         category: change.category,
@@ -348,51 +308,9 @@ pub async fn update(
         image_url: change.image_url,
         hold_ttl_ms: change.hold_seconds.map(parse_hold_seconds).transpose()?,
         max_seats_per_user: change.max_seats_per_user,
-        place: Some(venue_location(venue)).filter(|place| *place != event_location(&event.spec)),
+        sold_by: change.sold_by,
     };
-    let moved = reschedule::update_event(call, event, patch).await?;
-    sold_by::store(call, event.id, change.sold_by).await?;
-    Ok(moved)
-}
-
-fn venue_location(venue: Venue) -> EventPlace {
-    let Venue { name, city, country, position_e6, time_zone, .. } = venue;
-    EventPlace { venue_name: name, city, country, position_e6, time_zone }
-}
-
-fn event_location(spec: &EventSpec) -> EventPlace {
-    let EventSpec { venue_name, city, country, position_e6, time_zone, .. } = spec.clone();
-    EventPlace { venue_name, city, country, position_e6, time_zone }
-}
-
-/// Copies a venue's details to those of its upcoming events that the caller manages. Other events
-/// are skipped: any organisation can use a venue that has no owner, and one organisation must not
-/// change the location on another's tickets.
-pub async fn apply_venue_change(call: &Call, entry: &VenueEntry) -> Result<(), Problem> {
-    let Call { app, caller, request } = call;
-    let at_venue =
-        app.index.events_at_venue(entry.id, time::now_ms()..u64::MAX).map_err(|error| {
-            tracing::error!(%error, "failed to search for a venue's events");
-            Problem::internal()
-        })?;
-    let place = venue_location(entry.venue.clone());
-    let moved = stream::iter(at_venue.into_keys()).map(|id| {
-        let patch = EventPatch { place: Some(place.clone()), ..EventPatch::default() };
-        async move {
-            match access::is_allowed_for_event(app, caller, Permission::Manage, id).await {
-                Ok(true) => {}
-                Ok(false) => return Ok(()),
-                Err(problem) if problem.code() == ErrorCode::EventNotFound => return Ok(()),
-                Err(problem) => return Err(problem),
-            }
-            let send = |key| app.inventory.update_event(id, patch.clone(), caller.user, key);
-            match request.once("place", send).await {
-                Ok(_) | Err(Error::Refused(_)) => Ok(()),
-                Err(error) => Err(Problem::from(error)),
-            }
-        }
-    });
-    moved.buffer_unordered(CONCURRENT_UPDATES_MAX).try_collect().await
+    Box::pin(edit.make(call, event)).await
 }
 
 /// An event with what only its managers see.

@@ -8,7 +8,7 @@
 //! they are not the organiser's. Late sales that were stored before cluster version 4 have no such attributes, and are
 //! recognised by their fixed names. The code handles these failures:
 //! - The organiser has a channel or a code of those fixed names: it stays theirs, and the late sale gets its own.
-//! - The request fails after it has stored the end: the attributes were stored before, so its repeat can't take the
+//! - A step fails after it has stored the end: the attributes were stored before, so its repeat can't take the
 //!   organiser's channel for a late sale under the fixed names.
 //! - Two requests set the first late end at once: both derive the same names.
 
@@ -18,13 +18,17 @@ use rowlock_client::terms::Channel;
 use rowlock_client::types::{Event, EventId};
 use rowlock_facts::attributes::keys::event::{LATE_SALE_CHANNEL, LATE_SALE_CODE};
 use rowlock_facts::attributes::{AttributesOf, Patch};
+use rowlock_proto::ErrorCode;
 use rowlock_proto::shard::hash64;
 
 use crate::access::find;
-use crate::app::{App, Call};
+use crate::app::App;
+use crate::operations::Run;
 
 const LEGACY_CHANNEL: &str = "Late sale";
 const LEGACY_CODE: &str = "late-sale";
+/// Limit of an event's channels; the core has the same.
+const CHANNELS_MAX: usize = 100;
 
 /// The channel of a late sale, and its access code.
 #[derive(Debug)]
@@ -126,40 +130,46 @@ pub(crate) async fn code(app: &App, id: EventId) -> Result<Option<String>, Error
 
 /// Returns the names to pass to [`set_end`], and records new ones. Call it before the end of sale is stored.
 pub(crate) async fn prepare_end(
-    call: &Call,
+    run: &Run,
     event: &Event,
     ends_ms: u64,
 ) -> Result<Option<Names>, Problem> {
-    let Call { app, caller, request } = call;
+    let Run { app, by, request, .. } = run;
     let known = Names::find(app, event, &app.fresh_attributes(event.id).await?).await?;
     if known.is_some() || ends_ms <= event.spec.date_ms {
         return Ok(known);
+    }
+
+    // The cluster would refuse the channel only after the end was stored.
+    if app.inventory.terms_summary(event.id).await?.value.channels.len() >= CHANNELS_MAX {
+        let detail = "a sale after the event's start needs a channel, and the event has too many";
+        return Err(Problem::new(ErrorCode::TermsFull, detail));
     }
 
     let names = Names::derived(event.id);
     let patch = Patch::default()
         .set(LATE_SALE_CHANNEL, names.channel.clone())
         .set(LATE_SALE_CODE, names.code.clone());
-    app.set_attributes(event.id, patch, caller.user, request.step_key()).await?;
+    app.set_attributes(event.id, patch, *by, request.step_key()).await?;
     Ok(Some(names))
 }
 
 /// Opens the late sale's channel until `ends_ms`, or closes it if `ends_ms` is not after the event's start.
 pub(crate) async fn set_end(
-    call: &Call,
+    run: &Run,
     event: &Event,
     names: Option<Names>,
     ends_ms: u64,
 ) -> Result<(), Error> {
-    let Call { app, caller, request } = call;
+    let Run { app, by, request, .. } = run;
     let Some(Names { channel: name, code }) = names else { return Ok(()) };
     let begins_ms = event.spec.date_ms;
 
     let channel = channel_until(&name, ends_ms.max(begins_ms));
-    app.inventory.put_channel(event.id, channel, caller.user, request.step_key()).await?;
+    app.inventory.put_channel(event.id, channel, *by, request.step_key()).await?;
     if ends_ms > begins_ms {
         let key = request.step_key();
-        app.inventory.add_codes(event.id, &name, 0, vec![code], caller.user, key).await?;
+        app.inventory.add_codes(event.id, &name, 0, vec![code], *by, key).await?;
     }
     Ok(())
 }

@@ -1,18 +1,19 @@
 //! The lifecycle of an event: publishing, pausing, ending and cancelling its sale, and its times.
 
 use api_base::problem::Problem;
+use rowlock_client::Position;
 use rowlock_client::life::CANCELLATION_GRACE_MS_MAX;
 use rowlock_client::types::{Event, EventId};
-use rowlock_client::{Answered, Error, Position};
 use serde::{Deserialize, Deserializer};
 use sha2::{Digest as _, Sha256};
 use utoipa::ToSchema;
 
 use super::managed::position_of;
+use super::sale_end::SetSaleEnd;
 use super::season_attributes::require_sale_until_deadline;
 use crate::app::Call;
-use crate::events::late_sales;
 use crate::fields::{REASON_BYTES_MAX, check_text, parse_time, parse_time_or_zero};
+use crate::operations::{self, Origin};
 
 pub const GRACE_SECONDS_MAX: u64 = CANCELLATION_GRACE_MS_MAX / 1_000;
 
@@ -100,7 +101,7 @@ pub async fn uncancel(call: &Call, event: EventId) -> Result<Position, Problem> 
 }
 
 pub async fn set_end(call: &Call, event: &Event, new: SaleEnd) -> Result<(), Problem> {
-    let Call { app, caller, request } = call;
+    let app = &call.app;
     let SaleEnd { sale_end_date, desk_sale_end_date } = new;
     let is_desk_only = sale_end_date.is_none() && desk_sale_end_date.is_some();
     let ends_ms = parse_time_or_zero("saleEndDate", sale_end_date.flatten().as_deref())?;
@@ -109,36 +110,14 @@ pub async fn set_end(call: &Call, event: &Event, new: SaleEnd) -> Result<(), Pro
     if ends_ms != 0 {
         Box::pin(require_sale_until_deadline(app, event.id, ends_ms)).await?;
     }
-    let late_sale = match is_desk_only {
-        true => None,
-        false => Box::pin(late_sales::prepare_end(call, event, ends_ms)).await?,
+
+    let goal = SetSaleEnd {
+        event: event.id.0,
+        organisation: event.spec.organisation.map(|id| id.0),
+        online_ms: (!is_desk_only).then_some(ends_ms),
+        desk_ms,
     };
-
-    if let Some(desk_ms) = desk_ms
-        && desk_ms != app.inventory.event(event.id).await?.value.desk_ends_ms
-    {
-        let key = request.step_key();
-        let set = app.inventory.set_desk_sale_end(event.id, desk_ms, caller.user, key).await;
-        position_of(event.id, set)?;
-    }
-    if !is_desk_only {
-        let set = set_online_end(call, event, late_sale, ends_ms).await;
-        position_of(event.id, set)?;
-    }
-    Ok(())
-}
-
-async fn set_online_end(
-    call: &Call,
-    event: &Event,
-    late_sale: Option<late_sales::Names>,
-    ends_ms: u64,
-) -> Result<Answered<()>, Error> {
-    let Call { app, caller, request } = call;
-    let set =
-        app.inventory.set_sale_end(event.id, ends_ms, caller.user, request.step_key()).await?;
-    late_sales::set_end(call, event, late_sale, ends_ms).await?;
-    Ok(set)
+    operations::perform(app, Origin::of(call), goal).await
 }
 
 pub async fn set_times(call: &Call, event: &Event, new: EventTimes) -> Result<Position, Problem> {

@@ -1,8 +1,11 @@
 //! Events: their details, lifecycle, seats and prices, and the search for them.
 
+pub(crate) mod batch;
 pub mod clashes;
 pub mod code_dates;
 pub mod details;
+pub(crate) mod drafts;
+pub(crate) mod edit;
 pub mod imports;
 pub(crate) mod late_sales;
 pub mod lifecycle;
@@ -11,8 +14,8 @@ pub mod managed;
 pub(crate) mod open_renewals;
 pub mod prices;
 pub mod refund_rule;
-mod reschedule;
 pub(crate) mod run_times;
+pub(crate) mod sale_end;
 pub mod search;
 pub(crate) mod season_attributes;
 pub mod seats;

@@ -5,8 +5,8 @@
 //! - Two requests want one time: a claim is replaced only if it is still the one that was read, so one of them loses.
 //! - The winner has not moved its date yet: its claim is pending, and counts as a date at that time.
 //! - The winner's change is refused: the earlier claim is put back.
-//! - The winner crashes, or its outcome is unknown: the claim stays pending for longer than a request can last. Only the
-//!   same date can take it meanwhile.
+//! - The winner crashes, or its outcome is unknown: the claim stays pending for longer than a request can last, and while
+//!   the date has an open operation. Only the same date can take it meanwhile.
 //! - The claimant has moved on or was cancelled: a claim that is not pending only says which event to ask.
 //! - An event is moved while it becomes the first date of a run: a run has that event's id, so it claims the same name.
 //! - Stored dates have no claims: the search index knows them.
@@ -15,6 +15,7 @@ use api_base::i18n::Language;
 use api_base::problem::Problem;
 use api_base::time;
 use api_domain::now::Now;
+use rowlock_client::operations::OperationFilter;
 use rowlock_client::types::{Event, EventId, EventState};
 use rowlock_client::{Answered, Error};
 use rowlock_facts::attributes::keys::event::RUN;
@@ -24,7 +25,7 @@ use rowlock_facts::attributes::{AttributesOf, Patch};
 use rowlock_proto::ErrorCode;
 use serde_json::json;
 
-use crate::app::Call;
+use crate::operations::{self, Run};
 
 type Claim = AttributesOf<RunTimeClaim>;
 
@@ -35,21 +36,22 @@ const TRIES_MAX: usize = 16;
 /// One time in the calendar of a run.
 #[derive(Clone, Copy)]
 pub(crate) struct RunTime<'a> {
-    pub(crate) call: &'a Call,
+    /// The operation that wants the time.
+    pub(crate) step: &'a Run,
     pub(crate) run: EventId,
     pub(crate) date_ms: u64,
 }
 
 /// Awaits `change`, which moves the event to `date_ms`, unless another date of its run has that time.
 pub(super) async fn move_date(
-    call: &Call,
+    step: &Run,
     event: &Event,
     date_ms: u64,
     change: impl Future<Output = Result<(), Problem>>,
 ) -> Result<(), Problem> {
-    let app = &call.app;
+    let app = &step.app;
     let run = app.fresh_attributes(event.id).await?.get(RUN)?.unwrap_or(event.id);
-    let old = RunTime { call, run, date_ms: event.spec.date_ms };
+    let old = RunTime { step, run, date_ms: event.spec.date_ms };
     let left = app.fresh_attributes(old.holder()).await?;
     RunTime { date_ms, ..old }.give_to(event.id, change).await?;
     if left.get_or_log(EVENT) == Some(event.id)
@@ -69,12 +71,12 @@ impl RunTime<'_> {
 
     /// Returns the events that may have this time. The cluster has the last word on each.
     pub(crate) async fn candidates(self) -> Result<Vec<EventId>, Error> {
-        let claim = self.call.app.fresh_attributes(self.holder()).await?;
+        let claim = self.step.app.fresh_attributes(self.holder()).await?;
         Ok(self.listed().chain(claim.get(EVENT)?).chain([self.run]).collect())
     }
 
     fn listed(self) -> impl Iterator<Item = EventId> {
-        let dates = self.call.app.index.dates_of_run(self.run).into_iter();
+        let dates = self.step.app.index.dates_of_run(self.run).into_iter();
         dates.filter(move |it| it.date_ms == self.date_ms).map(|it| it.id)
     }
 
@@ -83,7 +85,7 @@ impl RunTime<'_> {
     }
 
     pub(crate) async fn find(self, id: EventId) -> Result<Option<Answered<Event>>, Error> {
-        match self.call.app.inventory.event(id).await {
+        match self.step.app.inventory.event(id).await {
             Err(error) if error.code() == Some(ErrorCode::EventNotFound) => Ok(None),
             found => found.map(Some),
         }
@@ -104,7 +106,7 @@ impl RunTime<'_> {
         let changed = change.await;
         let settled = match &changed {
             // A late repeat succeeds, and moves nothing.
-            Ok(()) if self.call.request.repeatable && self.is_not_time_of(id).await => earlier,
+            Ok(()) if self.is_not_time_of(id).await => earlier,
             Ok(()) => own.without(PENDING_UNTIL),
             Err(problem) if problem.status().is_server_error() => return changed,
             Err(_) => earlier,
@@ -116,7 +118,7 @@ impl RunTime<'_> {
 
     /// Returns the earlier claim, and the new one.
     async fn claim(self, id: EventId) -> Result<(Claim, Claim), Problem> {
-        let Call { app, request, .. } = self.call;
+        let Run { app, request, .. } = self.step;
         for _ in 0..TRIES_MAX {
             let earlier = app.fresh_attributes(self.holder()).await?;
             let now = self.require_free(id, &earlier).await?;
@@ -144,7 +146,7 @@ impl RunTime<'_> {
             problem.with("conflictingEventId", json!(other.to_string()))
         };
         let claimant: Option<EventId> = claim.get(EVENT)?;
-        let mut now = self.call.app.index.now();
+        let mut now = self.step.app.index.now();
         for other in self.listed().chain(claimant).chain([self.run]).filter(|&it| it != id) {
             let Some(found) = self.find(other).await? else { continue };
             now = now.max(time::now(found.at));
@@ -157,19 +159,34 @@ impl RunTime<'_> {
                 return Err(conflict(other, detail));
             }
         }
-        let is_pending = !now.has_reached(claim.get(PENDING_UNTIL)?.unwrap_or(0));
-        let Some(other) = claimant.filter(|&it| it != id && is_pending) else { return Ok(now) };
+
+        let pending = claimant.filter(|&it| it != id).zip(claim.get(PENDING_UNTIL)?);
+        let Some((other, until_ms)) = pending else { return Ok(now) };
+        if now.has_reached(until_ms) && !self.has_open_operation(other).await? {
+            return Ok(now);
+        }
         let detail = "another date of this run is being given this time; choose another time, or try again in two minutes";
         Err(conflict(other, detail.to_owned()))
     }
 
+    async fn has_open_operation(self, id: EventId) -> Result<bool, Error> {
+        let app = &self.step.app;
+        if !operations::is_available(app, id.slot()).await? {
+            return Ok(false);
+        }
+
+        let filter = OperationFilter { subject: Some(id.0), ..OperationFilter::default() };
+        let open = app.inventory.operations(app.inventory.shard_of(id.slot()), &filter).await?;
+        Ok(open.iter().any(|operation| operation.is_exclusive))
+    }
+
     async fn replace(self, old: &Claim, new: &Claim) -> Result<(), Error> {
-        let Call { app, caller, request } = self.call;
+        let Run { app, by, request, .. } = self.step;
         let patch = Patch::default()
             .only_if_unchanged(ATTEMPT, old)
             .set_or_remove(EVENT, new.get(EVENT)?)
             .set_or_remove(ATTEMPT, new.get(ATTEMPT)?)
             .set_or_remove(PENDING_UNTIL, new.get(PENDING_UNTIL)?);
-        app.set_attributes(self.holder(), patch, caller.user, request.step_key()).await
+        app.set_attributes(self.holder(), patch, *by, request.step_key()).await
     }
 }

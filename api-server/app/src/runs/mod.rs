@@ -1,8 +1,9 @@
 //! Runs of dates: an event is copied to other dates with all its settings, and later changes are applied to them.
 //!
-//! Each date is an event of its own, in a shard of its own. So no request here is atomic: each answers with a result
-//! for every date, and can be repeated.
+//! Each date is an event of its own, in a shard of its own. So a change of several is an operation, which has a result
+//! for every date. The operations of one run take turns.
 
+mod additions;
 mod change;
 mod fields;
 mod original;
@@ -17,26 +18,33 @@ use api_base::time;
 use api_domain::now::Now;
 use api_domain::status::EventStatus;
 use api_search::{Availability, RunDate};
-use futures_util::{StreamExt as _, stream};
 use rowlock_client::types::{Event, EventId, EventState};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;
 
+pub(crate) use self::additions::{AddDates, CopyEvent};
+pub(crate) use self::change::ApplyToDates;
 pub use self::change::{RunChange, apply, fields_of};
 use self::original::Original;
 use crate::access::max_age::MaxAge;
 use crate::access::{self, Permission};
 use crate::app::{App, Call};
+use crate::events::batch::{self, Effect, EventResult};
 use crate::events::clashes::{self, Clash};
 use crate::events::code_dates::MovedEnd;
 use crate::fields::{check_name, parse_list};
 use crate::identity::caller::Caller;
+use crate::operations::{self, Origin, Subject};
 
 const DATES_PER_REQUEST_MAX: usize = 100;
 /// Limit of the dates of a run that are not archived.
 const DATES_PER_RUN_MAX: usize = 500;
-const CONCURRENT_DATES_MAX: usize = 8;
+
+/// A run has the id of its first date. Its subject has another, so that edits of that date need not wait for the run.
+fn subject_of_run(run: EventId) -> Subject {
+    Subject::new(run.slot(), !run.0)
+}
 
 /// Returns the dates of an event's run, or only its own.
 fn dates_of(app: &App, event: &Event, now: Now) -> Vec<RunDate> {
@@ -150,18 +158,23 @@ enum DateOutcome {
 }
 
 impl DateResult {
-    fn of(
-        date_ms: u64,
-        zone: &str,
-        id: Option<EventId>,
-        outcome: Result<DateOutcome, Problem>,
-    ) -> Self {
+    fn of(date_ms: u64, zone: &str, EventResult { event_id, effect, problem }: EventResult) -> Self {
+        let result = match effect {
+            _ if problem.is_some() => DateOutcome::Failed,
+            Effect::Created => DateOutcome::Created,
+            Effect::Exists => DateOutcome::Exists,
+            Effect::Applied => DateOutcome::Applied,
+            Effect::Differs => DateOutcome::Differs,
+            Effect::Skipped => DateOutcome::Skipped,
+            Effect::Failed => DateOutcome::Failed,
+        };
+
         Self {
             date: time::rfc3339(date_ms),
             local_date: time::local_rfc3339(date_ms, zone),
-            event_id: id.map(|id| id.to_string()),
-            result: outcome.as_ref().map_or(DateOutcome::Failed, |outcome| *outcome),
-            problem: outcome.err().map(|problem| problem.after_side_effect().document()),
+            event_id,
+            result,
+            problem,
             differences: Vec::new(),
             warnings: Vec::new(),
             clashes: Vec::new(),
@@ -185,7 +198,7 @@ async fn reindex(app: &App, id: EventId) {
 }
 
 /// Parses a time that is to come, with an offset or by the clocks of the venue.
-fn parse_date(field: &str, text: &str, original: &Original<'_>) -> Result<u64, Problem> {
+fn parse_date(field: &str, text: &str, original: &Original) -> Result<u64, Problem> {
     let zone = &original.spec().time_zone;
     let Some(date_ms) = time::parse(text).or_else(|| time::parse_local(text, zone)) else {
         let detail = "must be a valid local time at the venue, such as 2026-12-31T19:30";
@@ -197,7 +210,7 @@ fn parse_date(field: &str, text: &str, original: &Original<'_>) -> Result<u64, P
     Ok(date_ms)
 }
 
-#[derive(Debug, Deserialize, ToSchema)]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct NewDates {
     /// When each date begins: by the clocks of the venue, such as `2027-03-27T19:30`, or with an offset.
@@ -218,8 +231,9 @@ pub struct NewDates {
 /// Copies the event to each of the dates, which form a run with it.
 pub async fn add(call: &Call, event: &Event, new: NewDates) -> Result<DateResults, Problem> {
     let app = &call.app;
+    let input = operations::fingerprint(&new);
     let NewDates { dates, publish, move_sale_start, keep_code_dates } = new;
-    let original = &Box::pin(Original::read(call, event.id, keep_code_dates)).await?;
+    let original = &Box::pin(Original::read(app, event.id, keep_code_dates)).await?;
     let zone = original.spec().time_zone.as_str();
     let parse = |field: &str, text: &String| parse_date(field, text, original);
     let dates = BTreeSet::from_iter(parse_list("dates", &dates, DATES_PER_REQUEST_MAX, parse)?);
@@ -231,25 +245,26 @@ pub async fn add(call: &Call, event: &Event, new: NewDates) -> Result<DateResult
         let detail = format!("would give the run more than {DATES_PER_RUN_MAX} dates");
         return Err(Problem::field("dates", detail));
     }
-    let run = original.join_run().await?;
-    let publishes = publish.unwrap_or(event.state != EventState::Draft);
-    let add_one = |date_ms: u64| async move {
-        let added = Box::pin(original.add_date(run, date_ms, move_sale_start)).await;
-        let (id, is_new) = match added {
-            Ok(added) => added,
-            Err(problem) => return DateResult::of(date_ms, zone, None, Err(problem)),
-        };
-        let published = if publishes { original.publish(id).await } else { Ok(()) };
-        reindex(app, id).await;
-        let outcome = if is_new { DateOutcome::Created } else { DateOutcome::Exists };
-        let warnings = original.settings.warnings(date_ms, |_, _| is_new);
-        DateResult {
-            warnings,
-            ..DateResult::of(date_ms, zone, Some(id), published.map(|()| outcome))
-        }
+
+    let run = original.run()?;
+    let goal = AddDates {
+        event: event.id.0,
+        run: run.0,
+        organisation: event.spec.organisation.map(|id| id.0),
+        dates_ms: dates.iter().copied().collect(),
+        publishes: publish.unwrap_or(event.state != EventState::Draft),
+        moves_sale: move_sale_start,
+        keeps_code_dates: keep_code_dates,
     };
-    let mut results: Vec<DateResult> =
-        stream::iter(dates).map(add_one).buffered(CONCURRENT_DATES_MAX).collect().await;
+    let mut added = Box::pin(batch::perform(call, input, goal)).await?;
+
+    let mut results = Vec::new();
+    for date_ms in dates {
+        let result = added.take(&time::rfc3339(date_ms))?;
+        let warnings = original.settings.warnings(date_ms, |_, _| result.effect == Effect::Created);
+        results.push(DateResult { warnings, ..DateResult::of(date_ms, zone, result) });
+    }
+
     let ids = results
         .iter()
         .map(|it| (it.event_id.as_ref().and_then(|id| id.parse().ok()), None))
@@ -283,14 +298,14 @@ pub async fn copy(
     new: EventCopy,
     fingerprint: &[u8; 32],
 ) -> Result<(EventId, Vec<MovedEnd>), Problem> {
-    let Call { app, request, .. } = call;
-    let mut original = Box::pin(Original::read(call, event, new.keep_code_dates)).await?;
+    let Call { app, caller, request } = call;
+    let original = Box::pin(Original::read(app, event, new.keep_code_dates)).await?;
     let date_ms = parse_date("date", &new.date, &original)?;
-    if let Some(name) = new.name {
-        check_name("name", &name)?;
-        original.rename(name);
+    if let Some(name) = &new.name {
+        check_name("name", name)?;
     }
     let spec = original.spec_on(date_ms, new.move_sale_start)?;
+
     let (id, key) = (EventId(request.id()), request.with_body(fingerprint).key());
     let state = match app.inventory.event(id).await {
         Ok(found) => {
@@ -303,9 +318,19 @@ pub async fn copy(
         Err(rowlock_client::Error::Refused(_)) => EventState::Draft,
         Err(error) => return Err(error.into()),
     };
-    // A repeat completes the draft, and leaves an event that was published since.
+
+    // A repeat leaves an event that was published since.
     if state == EventState::Draft {
-        Box::pin(original.copy(id, spec, key)).await.map_err(Problem::after_side_effect)?;
+        let goal = CopyEvent {
+            event: event.0,
+            copy: id.0,
+            organisation: spec.organisation.map(|id| id.0),
+            date_ms,
+            name: new.name,
+            moves_sale: new.move_sale_start,
+            keeps_code_dates: new.keep_code_dates,
+        };
+        operations::perform(app, Origin { key, by: caller.user }, goal).await?;
     }
     Ok((id, original.settings.warnings(date_ms, |_, _| true)))
 }

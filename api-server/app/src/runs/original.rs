@@ -2,9 +2,8 @@
 //!
 //! A copy takes several commands in a shard of its own: the draft, its settings, the attribute that names its run, and
 //! publishing. The code handles these failures:
-//! - The request fails after any step, and is sent again, with or without its key: a date's id is derived from the run
-//!   and the time, so the repeat finds the draft and completes it.
-//! - Two requests add the same date at once: both work on the same event, and write the same values.
+//! - A step of the operation is repeated, or another request adds the same date: a date's id is derived from the run and
+//!   the time, so it finds the draft and completes it.
 //! - A date has only some of its settings: it stays a draft outside the run, so nothing is sold on wrong terms.
 //! - The date was completed, and edited since: it names its run, so nothing is copied over the edits.
 //! - The date with that id was moved or cancelled: the next id of the sequence is taken.
@@ -22,27 +21,22 @@ use rowlock_proto::ErrorCode;
 use sha2::{Digest as _, Sha256};
 
 use super::settings::{Part, Settings};
-use crate::app::Call;
+use crate::app::App;
 use crate::events::run_times::RunTime;
 use crate::layout::encode_map;
+use crate::operations::Run;
 
 /// Number of ids that a run has for one time. A date that is moved away or cancelled uses one up.
 const IDS_PER_TIME_MAX: u8 = 32;
 
 /// An event that is being copied.
-pub(super) struct Original<'a> {
-    call: &'a Call,
+pub(super) struct Original {
     pub(super) settings: Box<Settings>,
     seat_map: Vec<u8>,
 }
 
-impl<'a> Original<'a> {
-    pub(super) async fn read(
-        call: &'a Call,
-        id: EventId,
-        keeps_code_dates: bool,
-    ) -> Result<Self, Problem> {
-        let app = &call.app;
+impl Original {
+    pub(super) async fn read(app: &App, id: EventId, keeps_code_dates: bool) -> Result<Self, Problem> {
         let mut settings = Box::pin(Settings::read(app, id)).await?;
         settings.keeps_code_dates = keeps_code_dates;
         let spec = &mut settings.event.spec;
@@ -51,7 +45,7 @@ impl<'a> Original<'a> {
         (spec.venue_name, spec.city, spec.country) = (venue.name, venue.city, venue.country);
         (spec.position_e6, spec.time_zone) = (venue.position_e6, venue.time_zone);
         let layout = app.layout(id.slot(), spec.map).await?;
-        Ok(Self { call, settings, seat_map: encode_map(&layout.map)? })
+        Ok(Self { settings, seat_map: encode_map(&layout.map)? })
     }
 
     pub(super) const fn spec(&self) -> &EventSpec {
@@ -62,20 +56,17 @@ impl<'a> Original<'a> {
         self.settings.event.spec.name = name;
     }
 
-    /// Makes the event the first date of a run, unless it is in one. Returns the run.
-    pub(super) async fn join_run(&self) -> Result<EventId, Problem> {
-        if let Some(run) = self.settings.attributes.get(RUN)? {
-            return Ok(run);
-        }
-        let id = self.settings.event.id;
-        self.name_run(id, id).await?;
-        Ok(id)
+    /// Returns the event's run. An event outside any run gives its id to the one that it begins.
+    pub(super) fn run(&self) -> Result<EventId, Problem> {
+        Ok(self.settings.attributes.get(RUN)?.unwrap_or(self.settings.event.id))
     }
 
-    async fn name_run(&self, id: EventId, run: EventId) -> Result<(), Problem> {
-        let patch = Patch::default().set(RUN, run);
-        let Call { app, caller, request } = self.call;
-        Ok(app.set_attributes(id, patch, caller.user, request.step_key()).await?)
+    /// Makes the event the first date of a run, unless it is in one.
+    pub(super) async fn join_run(&self, step: &Run) -> Result<(), Problem> {
+        if self.settings.attributes.has(RUN) {
+            return Ok(());
+        }
+        name_run(step, self.settings.event.id, self.settings.event.id).await
     }
 
     /// Returns the event as it is on another date. The sale opens when the original's does, unless it is to move, or
@@ -98,37 +89,39 @@ impl<'a> Original<'a> {
     /// Creates a draft with all settings of the original, or completes it.
     pub(super) async fn copy(
         &self,
+        step: &Run,
         id: EventId,
         spec: EventSpec,
         key: RequestKey,
     ) -> Result<(), Problem> {
-        let Call { app, caller, request } = self.call;
-        app.inventory.put_seat_map(id.slot(), &self.seat_map, caller.user).await?;
-        match app.inventory.create_event(id, spec, caller.user, key).await {
+        let Run { app, by, request, .. } = step;
+        app.inventory.put_seat_map(id.slot(), &self.seat_map, *by).await?;
+        match app.inventory.create_event(id, spec, *by, key).await {
             Err(error) if error.code() != Some(ErrorCode::EventExists) => return Err(error.into()),
             Ok(_) | Err(_) => {}
         }
 
         let dates = (&self.settings.event, id);
-        Box::pin(hall_changes::record_copy(&app.inventory, dates, caller.user, request.step_key()))
+        Box::pin(hall_changes::record_copy(&app.inventory, dates, *by, request.step_key()))
             .await?;
 
         let parts = BTreeSet::from(Part::OF_NEW_DATE);
         let to = Box::pin(Settings::read(app, id)).await?;
-        Box::pin(self.settings.copy_to(self.call, to, &parts)).await
+        Box::pin(self.settings.copy_to(step, to, &parts)).await
     }
 
-    /// Gives the run a date at this time. Returns its id, and true unless an earlier request had added it.
+    /// Gives the run a date at this time. Returns its id, and true unless another operation had added it.
     pub(super) async fn add_date(
         &self,
+        step: &Run,
         run: EventId,
         date_ms: u64,
         moves_sale: bool,
     ) -> Result<(EventId, bool), Problem> {
-        let Call { app, request, .. } = self.call;
+        let Run { app, request, .. } = step;
         let own = self.settings.event.id;
         let key = request.with_body(&date_digest(run, date_ms, 0)).key();
-        let time = RunTime { call: self.call, run, date_ms };
+        let time = RunTime { step, run, date_ms };
         let mut known = time.candidates().await?;
         known.extend((self.spec().date_ms == date_ms).then_some(own));
         known.extend((0..IDS_PER_TIME_MAX).map(|number| date_id(run, date_ms, number)));
@@ -141,20 +134,19 @@ impl<'a> Original<'a> {
                 Some(_) | None => continue,
             };
             if is_complete {
-                let is_repeat = request.repeatable
-                    && app.inventory.request_key_of(id.slot(), id.0).await? == Some(key);
-                return Ok((id, is_repeat));
+                let is_own = app.inventory.request_key_of(id.slot(), id.0).await? == Some(key);
+                return Ok((id, is_own));
             }
             let spec = self.spec_on(date_ms, moves_sale)?;
             let completed = Box::pin(async {
-                self.copy(id, spec, key).await?;
+                self.copy(step, id, spec, key).await?;
                 // Until the draft is in the run, it can be moved to any time.
                 if !time.is_time_of(&app.inventory.event(id).await?.value) {
                     let detail =
                         "the new date was moved or cancelled while it was added; try again";
                     return Err(Problem::new(ErrorCode::EventStateConflict, detail));
                 }
-                self.name_run(id, run).await
+                name_run(step, id, run).await
             });
             time.give_to(id, completed).await?;
             return Ok((id, true));
@@ -163,13 +155,18 @@ impl<'a> Original<'a> {
         Err(Problem::new(ErrorCode::EventLimitReached, detail))
     }
 
-    pub(super) async fn publish(&self, id: EventId) -> Result<(), Problem> {
-        let Call { app, caller, request } = self.call;
+    pub(super) async fn publish(step: &Run, id: EventId) -> Result<(), Problem> {
+        let Run { app, by, request, .. } = step;
         if app.inventory.event(id).await?.value.state == EventState::Draft {
-            app.inventory.publish_event(id, caller.user, request.step_key()).await?;
+            app.inventory.publish_event(id, *by, request.step_key()).await?;
         }
         Ok(())
     }
+}
+
+async fn name_run(step: &Run, id: EventId, run: EventId) -> Result<(), Problem> {
+    let patch = Patch::default().set(RUN, run);
+    Ok(step.app.set_attributes(id, patch, step.by, step.request.step_key()).await?)
 }
 
 fn date_digest(run: EventId, date_ms: u64, number: u8) -> [u8; 32] {

@@ -20,16 +20,19 @@ use rowlock_client::waitlist::WaitlistRules;
 use rowlock_client::{Client, Error};
 use rowlock_facts::attributes::keys::event::{ANNOUNCED_MAP, RUN, SEASONS};
 use rowlock_facts::attributes::{self, AttributesOf, Patch};
+use rowlock_facts::hall_operation;
 use rowlock_proto::ErrorCode;
-use serde::Deserialize;
+use rowlock_types::stored_texts;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::shift::Shift;
-use crate::app::{App, Call};
+use crate::app::App;
 use crate::events::code_dates::{self, CodeKind, MovedEnd};
 use crate::events::late_sales;
 use crate::events::season_attributes::require_sale_until_deadline;
-use crate::seasons::{guards, incomplete_renewals};
+use crate::operations::{Run, fingerprint};
+use crate::seasons::guards;
 use crate::terms::codes::{self, ExistingCodes};
 use crate::terms::pricing::removed_taxed_fee;
 
@@ -43,7 +46,7 @@ const CODES_PER_COMMAND_MAX: usize = 1_000;
 /// `limits` includes `holdSeconds` and `maxSeatsPerUser`. `promotions`, `channels`, `blocked` and `waitingRoom` add what
 /// a date lacks, and leave its own. They also close promotions and revoke access codes.
 // Parts are copied in this order: capacities name ticket types, and times follow the start of sale.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = EventPart)]
 pub(super) enum Part {
@@ -139,6 +142,13 @@ impl Settings {
         terms
             .channels
             .retain(|(channel, ..)| seasons.iter().all(|(_, name)| *name != channel.name));
+
+        // Reserved places belong to a change of this date alone, which releases them.
+        let mut blocked = blocked.value;
+        let reservations = [stored_texts::RESERVED_REASON, hall_operation::RESERVED_REASON];
+        blocked.seats.retain(|it| !reservations.contains(&it.reason.as_str()));
+        blocked.places.retain(|it| !reservations.contains(&it.reason.as_str()));
+
         let has_codes = !terms.channels.is_empty();
         let late_sale = match has_codes {
             true => late_sales::Names::find(app, &event.value, &attributes).await?,
@@ -155,7 +165,7 @@ impl Settings {
             buyer_rules,
             risk: risk.value.limits,
             waitlist: waitlist.value.rules,
-            blocked: blocked.value,
+            blocked,
             late_channel: late_sale.map(|names| names.channel),
             waiting_room,
         }))
@@ -163,6 +173,24 @@ impl Settings {
 
     pub(super) const fn spec(&self) -> &EventSpec {
         &self.event.spec
+    }
+
+    /// Returns a hash of one of the parts that have no fields, without the counts that sales change.
+    pub(super) fn fingerprint_of(&self, part: Part) -> Option<u64> {
+        let text = if part == Part::Promotions {
+            format!("{:?}", Vec::from_iter(self.terms.promotions.iter().map(|(it, _)| it)))
+        } else if part == Part::Channels {
+            let channels = self.terms.channels.iter().map(|(it, _, seats)| (it, seats));
+            let codes = self.codes.iter().map(|it| (&it.code, it.revoked));
+            format!("{:?}", (Vec::from_iter(channels), Vec::from_iter(codes)))
+        } else if part == Part::Blocked {
+            format!("{:?}", self.blocked)
+        } else if part == Part::WaitingRoom {
+            format!("{:?}", self.waiting_room)
+        } else {
+            return None;
+        };
+        Some(fingerprint(&text))
     }
 
     fn ticket_types(&self) -> Vec<TicketType> {
@@ -231,12 +259,11 @@ impl Settings {
     /// Copies these parts to another event.
     pub(super) async fn copy_to(
         &self,
-        call: &Call,
+        step: &Run,
         mut to: Box<Self>,
         parts: &BTreeSet<Part>,
     ) -> Result<(), Problem> {
-        let Call { app, caller, .. } = call;
-        let (user, id) = (caller.user, to.event.id);
+        let (app, user, id) = (&step.app, step.by, to.event.id);
         if parts.contains(&Part::SaleStart) {
             if self.spec().sale_start_ms >= to.spec().date_ms {
                 return Err(Problem::invalid("the sale would open after this date has begun"));
@@ -247,7 +274,7 @@ impl Settings {
         let matched =
             if has_places { Some(Box::pin(self.with_places_of(app, &to)).await?) } else { None };
         let from = matched.as_deref().unwrap_or(self);
-        let copying = Copying { call, app, from, to: &to, id, parts, user, now_ms: to.now.ms() };
+        let copying = Copying { step, app, from, to: &to, id, parts, user, now_ms: to.now.ms() };
         for &part in parts {
             Box::pin(copying.part(part)).await?;
         }
@@ -256,7 +283,7 @@ impl Settings {
 }
 
 struct Copying<'a> {
-    call: &'a Call,
+    step: &'a Run,
     app: &'a App,
     from: &'a Settings,
     to: &'a Settings,
@@ -268,7 +295,7 @@ struct Copying<'a> {
 
 impl Copying<'_> {
     fn key(&self) -> RequestKey {
-        self.call.request.step_key()
+        self.step.request.step_key()
     }
 
     const fn shift(&self) -> Shift<'_> {
@@ -369,7 +396,7 @@ impl Copying<'_> {
         if ends_ms != 0 {
             Box::pin(require_sale_until_deadline(app, id, ends_ms)).await?;
         }
-        let late_sale = Box::pin(late_sales::prepare_end(self.call, to, ends_ms)).await?;
+        let late_sale = Box::pin(late_sales::prepare_end(self.step, to, ends_ms)).await?;
 
         let times = (from.life.doors_before_ms, from.life.lasts_ms);
         if times != (to.life.doors_before_ms, to.life.lasts_ms) {
@@ -382,7 +409,7 @@ impl Copying<'_> {
         if ends_ms != to.life.sale_ends_ms {
             app.inventory.set_sale_end(id, ends_ms, user, self.key()).await?;
         }
-        Ok(late_sales::set_end(self.call, to, late_sale, ends_ms).await?)
+        Ok(late_sales::set_end(self.step, to, late_sale, ends_ms).await?)
     }
 
     async fn capacities(&self) -> Result<(), Problem> {
@@ -482,9 +509,6 @@ impl Copying<'_> {
             let Some((opens_ms, closes_ms)) = period else { continue };
 
             Box::pin(guards::require_ordinary_channel(app, id, &it.name)).await?;
-            if !seats.is_empty() {
-                self.complete_renewals().await?;
-            }
 
             let channel = Channel { opens_ms, closes_ms, ..it.clone() };
             app.inventory.put_channel(id, channel, user, self.key()).await?;
@@ -495,14 +519,6 @@ impl Copying<'_> {
             self.access_codes(&it.name).await?;
         }
         Ok(())
-    }
-
-    /// Lets the cluster refuse the seats of renewals. The date's attributes are at hand, so other dates cost no call.
-    async fn complete_renewals(&self) -> Result<(), Problem> {
-        if self.to.attributes.ids(SEASONS)?.is_empty() {
-            return Ok(());
-        }
-        Box::pin(incomplete_renewals::complete_for(self.app, self.id)).await
     }
 
     async fn access_codes(&self, channel: &str) -> Result<(), Problem> {
@@ -544,7 +560,6 @@ impl Copying<'_> {
             if to.blocked.seats.contains(it) {
                 continue;
             }
-            self.complete_renewals().await?;
             for seats in it.seats.chunks(SEATS_PER_COMMAND_MAX) {
                 let set = app.inventory.block_seats(id, seats, &it.reason, user, self.key()).await;
                 set.map_err(|error| Problem::of_event(error, id))?;

@@ -6,16 +6,18 @@ use api_base::problem::Problem;
 use rowlock_client::blocked::Blocked;
 use rowlock_client::buyers::BuyerRules;
 use rowlock_client::terms::{Capacity, Channel, EventTerms, Limits};
-use rowlock_client::types::EventId;
+use rowlock_client::types::{Event, EventId};
 use rowlock_client::{Answered, Position};
 use serde::Deserialize;
 use utoipa::ToSchema;
 
+use super::limits::SetLimits;
 use super::reading;
 use crate::app::{App, Call};
 use crate::events::managed::position_of;
 use crate::fields::{CODE_BYTES_MAX, check_text, check_unique};
-use crate::seasons::{guards, incomplete_renewals};
+use crate::operations::{self, Origin};
+use crate::seasons::guards;
 use crate::terms::codes::{self, ExistingCodes};
 
 /// Maximum access codes added or revoked per request; the core has the same limit.
@@ -32,22 +34,15 @@ pub fn parse_limit(field: &str, given: Option<u32>) -> Result<u32, Problem> {
 
 pub async fn set_limits(
     call: &Call,
-    event: EventId,
+    event: &Event,
     limits: Limits,
     rules: BuyerRules,
 ) -> Result<Position, Problem> {
-    let Call { app, caller, request } = call;
-    // The rules go first, so that nothing changes if the cluster's version refuses them.
-    let has_new_rules = app.inventory.buyer_rules(event).await? != rules;
-    if has_new_rules {
-        let set = request
-            .once("rules", |key| app.inventory.set_buyer_rules(event, rules, caller.user, key))
-            .await;
-        app.buyer_rules.invalidate(event);
-        position_of(event, set)?;
-    }
-    let changed = app.inventory.set_limits(event, limits, caller.user, request.key()).await;
-    position_of(event, changed)
+    let organisation = event.spec.organisation.map(|id| id.0);
+    let goal = SetLimits { event: event.id.0, organisation, limits, rules };
+    operations::perform(&call.app, Origin::of(call), goal).await?;
+
+    Ok(call.app.inventory.event(event.id).await?.at)
 }
 
 pub async fn set_capacities(
@@ -87,7 +82,6 @@ pub async fn allocate_seats(
     seats: &[u32],
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
-    Box::pin(incomplete_renewals::complete_for(app, event)).await?;
     let changed = app.inventory.keep_seats(event, channel, seats, caller.user, request.key());
     position_of(event, changed.await)
 }
@@ -98,7 +92,6 @@ pub async fn deallocate_seats(
     seats: &[u32],
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
-    Box::pin(incomplete_renewals::complete_for(app, event)).await?;
     let changed = app.inventory.free_seats(event, seats, caller.user, request.key());
     position_of(event, changed.await)
 }
@@ -176,7 +169,6 @@ pub async fn block_seats(
     reason: &str,
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
-    Box::pin(incomplete_renewals::complete_for(app, event)).await?;
     let changed = app.inventory.block_seats(event, seats, reason, caller.user, request.key());
     position_of(event, changed.await)
 }

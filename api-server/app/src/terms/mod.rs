@@ -2,5 +2,6 @@
 
 pub mod allocation;
 pub mod codes;
+pub(crate) mod limits;
 pub mod pricing;
 pub mod reading;

@@ -113,10 +113,13 @@ pub(crate) async fn list(
 /// promotions, channels and access codes, blocked places, waitlist, waiting room and fraud limits. Doors, ends and other
 /// times near the start move with it, by the clocks of the venue. The event and its copies form a run.
 ///
+/// Once the request has begun, all dates are added even if it gets no answer.
+///
 /// A run never gets two dates at the same time. So the request can be repeated, also without a key: it completes the
 /// dates that failed, and leaves the others as they are.
 #[utoipa::path(post, path = "/events/{eventId}/dates", tag = "events", request_body = NewDates,
     responses((status = 200, description = "A result for each date, in order of time", body = DateResults),
+        (status = 409, description = "upgrade-not-finalized"),
         (status = 422, description = "invalid, idempotency-key-reused")))]
 pub(crate) async fn add(
     call: Call,
@@ -154,9 +157,11 @@ pub(crate) async fn fields(call: Call, event: Answered<Event>) -> Result<Respons
 ///
 /// Times move with each date. Dates that are cancelled or have begun are skipped. Existing orders keep their terms.
 ///
-/// A date that fails may have taken some of the parts. The request can be repeated.
+/// Once it has begun, the change reaches all dates by itself. A date that refuses one of the parts has the result FAILED,
+/// and keeps the parts before it. The request can be repeated.
 #[utoipa::path(post, path = "/events/{eventId}/dates/apply", tag = "events", request_body = RunChange,
     responses((status = 200, description = "A result for each other date, in order of time", body = DateResults),
+        (status = 409, description = "upgrade-not-finalized"),
         (status = 422, description = "invalid, idempotency-key-reused")))]
 pub(crate) async fn apply(
     call: Call,

@@ -71,6 +71,7 @@ fn charset(headers: &HeaderMap) -> Option<Encoding> {
         ("dryRun" = Option<bool>, Query, description = "true: only show how the events were understood"),
         ("publish" = Option<bool>, Query, description = "With a table: publish each event after it is created")),
     responses((status = 200, description = "The result of each", body = EventImportResult),
+        (status = 409, description = "upgrade-not-finalized"),
         (status = 413, description = "too-large"),
         (status = 422, description = "invalid, idempotency-key-reused")))]
 pub(crate) async fn import(

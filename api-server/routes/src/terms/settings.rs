@@ -92,7 +92,7 @@ pub(crate) async fn set_limits(
         no_single_seats: new.no_single_seats,
     };
     let rules = BuyerRules { accounts_only: new.accounts_only, verified_only: new.verified_only };
-    let at = allocation::set_limits(&call, managed.event.id, limits, rules).await?;
+    let at = allocation::set_limits(&call, &managed.event, limits, rules).await?;
     Ok(reply::json_at(StatusCode::OK, at, &LimitsView::of(limits, rules)))
 }
 

@@ -96,6 +96,7 @@ async fn move_that_failed_at_any_step_leaves_its_time_to_one_date() {
         server.cluster.advance(180_000);
         http!(server, "organiser" PATCH "/events/{third}" {"name": date} => 200);
         move_to(&server, &third, &date).await;
+        server.recover().await;
         assert_eq!(events_at(&server, &date).await, 1, "after {calls} calls");
         if moved.status == 200 {
             return;

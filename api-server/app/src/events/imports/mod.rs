@@ -7,16 +7,17 @@ pub mod table;
 use std::collections::BTreeSet;
 
 use api_base::problem::Problem;
-use futures_util::{StreamExt, stream};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use serde::Deserialize;
 use utoipa::ToSchema;
 
-use self::job::{CONCURRENT_CREATES_MAX, EVENTS_MAX};
+use self::job::{CONCURRENT_CHECKS_MAX, Checked, EVENTS_MAX, Options};
 use self::results::ImportedEvent;
 use crate::access;
 use crate::app::Call;
-use crate::events::details::{NewEvent, check_draft, create_draft, given_prices};
+use crate::events::details::{NewEvent, check_draft, draft_of, given_prices};
 
+pub(crate) use self::job::ImportEvents;
 pub use self::job::Job;
 pub use self::results::EventImportResult;
 
@@ -50,18 +51,21 @@ pub async fn import(
         access::authorise_owner(app, caller, owner).await?;
     }
     job.check_key(fingerprint)?;
-    let work = (0_usize..).zip(events).map(|(number, new)| async move {
-        let outcome = async {
+
+    let checks = (0_usize..).zip(events).map(|(number, new)| async move {
+        let checking = async {
             if job.is_dry_run {
                 let (spec, layout) = check_draft(app, caller, new).await?;
-                return Ok(ImportedEvent::preview(&spec, &layout));
+                return Ok(Checked::answered(ImportedEvent::preview(&spec, &layout)));
             }
             let part = Call { request: request.for_part(number), ..job.call.clone() };
-            let id = create_draft(&part, &fingerprint, new).await?;
-            Ok(ImportedEvent::of(id, job.publish(id, publish).await))
+            Ok(Checked::Accepted(Box::new(draft_of(&part, &fingerprint, new).await?)))
         };
-        outcome.await.unwrap_or_else(|problem: Problem| ImportedEvent::refused(&problem))
+        checking.await.or_else(|problem: Problem| job.refuse(problem))
     });
-    let results = stream::iter(work).buffered(CONCURRENT_CREATES_MAX).collect().await;
+    let checked = stream::iter(checks).buffered(CONCURRENT_CHECKS_MAX).try_collect().await?;
+
+    let options = Options { publishes: publish, is_table: false };
+    let results = Box::pin(job.create(checked, options, fingerprint)).await?;
     Ok(EventImportResult::of(results, job).await)
 }

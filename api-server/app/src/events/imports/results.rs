@@ -11,6 +11,7 @@ use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::job::Job;
+use crate::events::batch::{Effect, EventResult};
 use crate::events::clashes::{self, Clash, HallTime};
 use crate::events::details::named_prices;
 use crate::layout::Layout;
@@ -86,10 +87,10 @@ pub(super) struct ImportedEvent {
     problem: Option<Value>,
     /// The event's line in a table, counted from 1.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) line: Option<u64>,
+    line: Option<u64>,
     /// True if an earlier import has created the event, which keeps the prices that it has; otherwise missing.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) existing: Option<bool>,
+    existing: Option<bool>,
     /// With `dryRun`: the event's name.
     #[serde(skip_serializing_if = "Option::is_none")]
     name: Option<String>,
@@ -108,10 +109,9 @@ pub(super) struct ImportedEvent {
 }
 
 impl ImportedEvent {
-    /// Returns the result for an event that exists. `problem` says why it was not published.
-    pub(super) fn of(id: EventId, problem: Option<Problem>) -> Self {
-        let problem = problem.map(|problem| problem.document());
-        Self { id: Some(id.to_string()), problem, ..Self::default() }
+    pub(super) fn of(EventResult { event_id, effect, problem }: EventResult) -> Self {
+        let existing = (effect == Effect::Exists).then_some(true);
+        Self { id: event_id, problem, existing, ..Self::default() }
     }
 
     pub(super) fn refused(problem: &Problem) -> Self {
@@ -128,7 +128,15 @@ impl ImportedEvent {
         }
     }
 
-    pub(super) fn with_id(self, id: EventId) -> Self {
-        Self { id: Some(id.to_string()), ..self }
+    /// Marks the preview of an event that an earlier import has created.
+    pub(super) fn existing_as(self, id: EventId) -> Self {
+        Self { id: Some(id.to_string()), existing: Some(true), ..self }
+    }
+
+    pub(super) fn set_line(&mut self, line: u64) {
+        self.line = Some(line);
+        if let (None, Some(Value::Object(problem))) = (&self.id, &mut self.problem) {
+            problem.insert("line".to_owned(), line.into());
+        }
     }
 }

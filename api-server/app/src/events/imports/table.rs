@@ -10,22 +10,23 @@ use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::time;
 use bytes::Bytes;
-use futures_util::{StreamExt as _, stream};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::plan::season::{self, Hall, Import, Options, Refusal};
 use rowlock_client::plan::table::likely_headers;
 use rowlock_client::plan::text::{self, Encoding};
-use rowlock_client::types::{EventSpec, EventState, OrganisationId, VenueEntry};
+use rowlock_client::types::{EventSpec, OrganisationId, VenueEntry};
 use rowlock_proto::ErrorCode;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
-use super::job::{CONCURRENT_CREATES_MAX, EVENTS_MAX, Job};
+use super::job::{self, CONCURRENT_CHECKS_MAX, Checked, EVENTS_MAX, Job};
 use super::results::{EventImportResult, ImportedEvent};
 use crate::access::{self, find};
 use crate::app::Call;
 use crate::events::details;
+use crate::events::drafts::Draft;
 use crate::fields;
-use crate::layout::{Layout, encode_map};
+use crate::layout::Layout;
 
 /// Maximum bytes of a mapping of columns, or of a rule for prices.
 const RULE_BYTES_MAX: usize = 16_384;
@@ -53,15 +54,24 @@ pub async fn import(
     let (hash, for_parser) = (hash_query(query), Arc::clone(&shared));
     let parsing = job.call.app.parse_import(move || {
         let table = parse(&bytes, encoding, &for_parser)?;
-        let map = encode_map(&for_parser.layout.map)?;
-        Ok((table, map, <[u8; 32]>::from(hash.chain_update(&bytes).finalize())))
+        Ok((table, <[u8; 32]>::from(hash.chain_update(&bytes).finalize())))
     });
-    let (table, map, fingerprint) = parsing.await?;
+    let (table, fingerprint) = parsing.await?;
     job.check_key(fingerprint)?;
-    let writer = &Writer { job, shared: &shared, map: &map, fingerprint };
-    let work =
-        (0_usize..).zip(table.events).map(|(number, event)| writer.write_line(number, event));
-    let results = stream::iter(work).buffered(CONCURRENT_CREATES_MAX).collect().await;
+
+    let line_of = |event: &Result<season::Event, Refusal>| match event {
+        Ok(event) => event.line,
+        Err(refusal) => refusal.line,
+    };
+    let lines = Vec::from_iter(table.events.iter().map(line_of));
+    let reader = &Reader { job, shared: &shared, fingerprint };
+    let checks = (0_usize..).zip(table.events).map(|(number, event)| reader.check_line(number, event));
+    let checked = stream::iter(checks).buffered(CONCURRENT_CHECKS_MAX).try_collect().await?;
+
+    let options = job::Options { publishes: shared.publish, is_table: true };
+    let mut results = Box::pin(job.create(checked, options, fingerprint)).await?;
+    results.iter_mut().zip(lines).for_each(|(result, line)| result.set_line(line));
+
     let mut result = EventImportResult::of(results, job).await;
     result.existing.get_or_insert(0);
     result.left_out = Some(table.left_out);
@@ -137,90 +147,61 @@ fn start_ms(event: &season::Event) -> u64 {
     u64::try_from(event.begins.as_millisecond()).unwrap_or(0)
 }
 
-/// Creates the events of a table.
-struct Writer<'a> {
+/// Turns the lines of a table into events.
+struct Reader<'a> {
     job: Job<'a>,
     shared: &'a Shared,
-    /// The encoded seat map.
-    map: &'a [u8],
     fingerprint: [u8; 32],
 }
 
-impl Writer<'_> {
-    async fn write_line(
+impl Reader<'_> {
+    async fn check_line(
         &self,
         number: usize,
         event: Result<season::Event, Refusal>,
-    ) -> ImportedEvent {
-        let (line, outcome) = match event {
-            Ok(event) => (event.line, self.write(number, event).await),
+    ) -> Result<Checked, Problem> {
+        let checked = match event {
+            Ok(event) => self.check(number, event).await,
             Err(refusal) => {
                 let problem = Problem::invalid(refusal.to_string());
-                let problem = match refusal.column {
+                Err(match refusal.column {
                     Some(column) => problem.with("column", json!(column)),
                     None => problem,
-                };
-                (refusal.line, Err(problem))
+                })
             }
         };
-        let mut result = outcome
-            .unwrap_or_else(|problem| ImportedEvent::refused(&problem.with("line", json!(line))));
-        result.line = Some(line);
-        result
+        checked.or_else(|problem| self.job.refuse(problem))
     }
 
-    async fn write(&self, number: usize, event: season::Event) -> Result<ImportedEvent, Problem> {
-        let Job { call: Call { app, caller, .. }, is_dry_run } = self.job;
+    async fn check(&self, number: usize, event: season::Event) -> Result<Checked, Problem> {
+        let Job { call: Call { app, request, .. }, is_dry_run } = self.job;
         let shared = self.shared;
         let id = event.id(shared.venue.id, shared.organisation);
-        let request = self.job.call.request.for_part(number);
-        let key = request.with_body(&self.fingerprint).key();
-        let found = match app.inventory.event(id).await {
-            Ok(found) => found,
-            Err(error) if error.code() == Some(ErrorCode::EventNotFound) => {
-                let spec = self.spec(&event)?;
-                if is_dry_run {
-                    return Ok(ImportedEvent::preview(&spec, &shared.layout));
-                }
-                app.inventory.put_seat_map(id.slot(), self.map, caller.user).await?;
-                match app.inventory.create_event(id, spec, caller.user, key).await {
-                    Ok(_) => {
-                        return Ok(ImportedEvent::of(
-                            id,
-                            self.job.publish(id, shared.publish).await,
-                        ));
-                    }
-                    // Another import of the same line was faster.
-                    Err(error) if error.code() == Some(ErrorCode::EventExists) => {
-                        app.inventory.event(id).await?
-                    }
-                    Err(error) => return Err(error.into()),
-                }
-            }
+
+        // The line of an event that exists is not checked again, since its date may have passed by now.
+        let existing = match app.inventory.event(id).await {
+            Ok(found) => Some(found.value.spec),
+            Err(error) if error.code() == Some(ErrorCode::EventNotFound) => None,
             Err(error) => return Err(error.into()),
         };
-        // A retry gets the answer of the request that it repeats.
-        let cache = &app.idempotency_cache;
-        let is_retry = request.repeatable
-            && !is_dry_run
-            && cache.is_request_of(&app.inventory, (id.slot(), id.0), key, found.at).await?
-                == Some(true);
-        let mut result = if is_dry_run {
-            let currency = shared.options.currency.clone();
-            let listed = EventSpec {
+        let is_existing = existing.is_some();
+        let spec = match existing {
+            None => self.spec(&event)?,
+            Some(spec) => EventSpec {
                 date_ms: start_ms(&event),
                 name: event.name,
-                currency,
+                currency: shared.options.currency.clone(),
                 prices: event.prices,
-                ..found.value.spec
-            };
-            ImportedEvent::preview(&listed, &shared.layout).with_id(id)
-        } else {
-            let is_wanted = shared.publish && found.value.state == EventState::Draft;
-            ImportedEvent::of(id, self.job.publish(id, is_wanted).await)
+                ..spec
+            },
         };
-        result.existing = (!is_retry).then_some(true);
-        Ok(result)
+
+        if is_dry_run {
+            let preview = ImportedEvent::preview(&spec, &shared.layout);
+            return Ok(Checked::answered(if is_existing { preview.existing_as(id) } else { preview }));
+        }
+        let key = request.for_part(number).with_body(&self.fingerprint).key();
+        Ok(Checked::Accepted(Box::new(Draft::new(id, key, spec, None))))
     }
 
     fn spec(&self, event: &season::Event) -> Result<EventSpec, Problem> {
