@@ -1,25 +1,31 @@
 //! Gives a venue and its coming dates the seating plan of a file (decision 0095).
 //!
-//! All dates are checked first, and none changes if one is refused. The venue changes last, so a run that is repeated
-//! after an interruption still recognises the dates that have its old plan.
+//! The change is the operation of [`hall_operation`]. This program runs it itself, since a cluster may have no API servers.
+//! If it is interrupted, an API server finishes the operation, and so does the next change of the venue's plan.
 
-use anyhow::{Context as _, anyhow};
+use std::sync::Arc;
+
+use anyhow::{Context as _, anyhow, bail};
 use jiff::Timestamp;
 use rowlock_client::key::request_key;
-use rowlock_client::plan::PlanErrors;
-use rowlock_client::plan::change::{DateComparison, PlanChange, Renames};
-use rowlock_client::plan_changes::PlanPreview;
-use rowlock_client::types::{ErrorCode, Event, EventState, Venue, VenueId};
+use rowlock_client::operations::{Lease, Operation, OperationFilter, Runner, draft};
+use rowlock_client::plan::change::PlanChange;
+use rowlock_client::transport::requests::Attempt;
+use rowlock_client::types::{Event, VenueId};
 use rowlock_client::{CLUSTER, Client};
 use rowlock_cluster_base::context::Context;
-use rowlock_facts::attributes::values::HallChange;
-use rowlock_facts::hall_changes::{self, History};
-use rowlock_facts::hall_renames;
-use rowlock_proto::SeatMapHash;
+use rowlock_facts::hall_operation::{self, Checked, Goal, Plans, Reach, State, Step};
+use rowlock_facts::{hall_changes, hall_renames};
+use rowlock_proto::RequestKey;
 use rowlock_proto::seat_map::SeatMap;
+use rowlock_proto::shard::hash64;
+use rowlock_proto::version::ClusterVersion;
 use serde::Serialize;
 
 use crate::plan_changes::{self, EditArgs};
+
+const UNFINISHED: &str =
+    "the change has begun; an API server finishes it, and so does the same command";
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct ChangeArgs {
@@ -32,7 +38,7 @@ pub struct ChangeArgs {
 #[derive(Clone, Debug, Serialize)]
 pub struct Report {
     pub changed: bool,
-    /// Number of the dates that prevent the change.
+    /// Number of the dates that prevent the change, or that it has left out.
     pub conflicts: usize,
     /// In order of time.
     pub dates: Vec<Date>,
@@ -44,7 +50,7 @@ pub struct Date {
     pub event: String,
     pub name: String,
     pub outcome: Outcome,
-    /// The reason if the plan can't be matched with the date's seats.
+    /// The reason if the plan can't be matched with the date's seats, or the date has refused it during the change.
     pub error: Option<String>,
     pub change: Option<plan_changes::Report>,
 }
@@ -62,32 +68,16 @@ pub enum Outcome {
     Refused,
 }
 
-/// A date, compared with the edited plan and with its bookings.
-enum Checked {
-    /// The date needs no change, or is left out.
-    Skipped(Outcome),
-    Unmatched(PlanErrors),
-    /// The preview may have refusals.
-    Previewed(Box<(PlanPreview, plan_changes::Report)>),
-}
-
-struct Edit<'a> {
-    client: &'a Client,
-    venue: VenueId,
-    /// The plan that the venue has.
-    hall: SeatMap,
-    edited: SeatMap,
-    renames: Renames,
-    /// Most dates have the map of the date before.
-    latest: Option<(SeatMapHash, SeatMap, DateComparison)>,
-}
-
 pub async fn change(args: &ChangeArgs, context: &Context) -> anyhow::Result<Report> {
     let (renames, plan) = (args.edit.renames()?, args.edit.read_plan()?);
     let client = context.connect().await?;
-    let venue = client.venue(args.venue).await.context("find the venue")?.value.venue;
+    if !args.edit.dry_run {
+        Box::pin(finish_earlier_change(&client, args.venue, context)).await?;
+    }
+
+    let entry = client.venue(args.venue).await.context("find the venue")?.value;
     let bytes =
-        client.seat_map(args.venue.slot(), venue.map).await.context("fetch the seat map")?;
+        client.seat_map(args.venue.slot(), entry.venue.map).await.context("fetch the seat map")?;
     let hall = SeatMap::decode(&bytes).context("read the seat map")?;
 
     let refused = "the plan is refused, nothing changed";
@@ -102,10 +92,11 @@ pub async fn change(args: &ChangeArgs, context: &Context) -> anyhow::Result<Repo
     hall_renames::check(&hall, &plan.map, &renames, latest_plans.as_ref())
         .map_err(|refusal| anyhow!("the renames {refusal}").context(refused))?;
 
-    let mut edit =
-        Edit { client: &client, venue: args.venue, hall, edited: plan.map, renames, latest: None };
-    let dates = Box::pin(edit.check_dates(context)).await?;
-    let conflicts = dates.iter().filter(|it| it.outcome == Outcome::Refused).count();
+    let plans = Plans::new(hall, plan.map, renames);
+    let events = hall_operation::coming_dates(&client, args.venue, now_ms()?).await;
+    let events = events.context("list the events")?;
+    let mut dates = Box::pin(check_dates(&client, &plans, &events, context)).await?;
+    let conflicts = count_refused(&dates);
     if args.edit.dry_run || conflicts > 0 {
         return Ok(Report { changed: false, conflicts, dates, notes: plan.notes });
     }
@@ -113,183 +104,153 @@ pub async fn change(args: &ChangeArgs, context: &Context) -> anyhow::Result<Repo
     let changes = Vec::from_iter(dates.iter().filter_map(|it| it.change.as_ref()));
     plan_changes::confirm_risks(&changes, &args.edit, context)?;
 
-    let unfinished = "some dates may have changed; the same command finishes the rest";
-    let dates = Box::pin(edit.change_dates(context)).await.context(unfinished)?;
-    Box::pin(edit.change_venue()).await.context(unfinished)?;
-    Ok(Report { changed: true, conflicts, dates, notes: plan.notes })
+    let bytes = plans.edited.encode().context("encode the seat map")?;
+    let edited = client.put_seat_map(args.venue.slot(), &bytes, CLUSTER).await;
+    let edited = edited.context("store the seat map")?;
+    let named = events.iter().zip(&dates);
+    let named = named.filter(|(_, date)| matches!(date.outcome, Outcome::Pending | Outcome::Done));
+    let named = Vec::from_iter(named.map(|(event, _)| event));
+    let goal = Goal::new(&entry, edited, plans.renames.clone(), &named, Reach::AllOrganisations);
+
+    let lease = begin(&client, &goal).await?;
+    let outcome = Box::pin(run(&client, lease, context)).await.context(UNFINISHED)?;
+    if let Some(conflict) = outcome.refusal {
+        let subject = conflict.event_id.as_deref().unwrap_or("the venue");
+        return Err(anyhow!("{subject}: {}", conflict.error()).context(refused));
+    }
+
+    mark_changed(&mut dates, &outcome);
+    Ok(Report { changed: true, conflicts: count_refused(&dates), dates, notes: plan.notes })
 }
 
-impl Edit<'_> {
-    async fn coming_dates(&self) -> anyhow::Result<Vec<Event>> {
-        let now_ms = u64::try_from(Timestamp::now().as_millisecond()).context("read the clock")?;
-        let mut dates = self.client.events().await.context("list the events")?;
-        dates.retain(|it| {
-            let is_over = it.state == EventState::Cancelled || it.life.archived_ms != 0;
-            it.spec.venue == self.venue && it.spec.date_ms >= now_ms && !is_over
-        });
-        dates.sort_by_key(|it| (it.spec.date_ms, it.id));
-        Ok(dates)
+fn now_ms() -> anyhow::Result<u64> {
+    u64::try_from(Timestamp::now().as_millisecond()).context("read the clock")
+}
+
+fn runner() -> anyhow::Result<Runner> {
+    Ok(Runner { holder: hash64(&request_key().to_bytes()).max(1), now_ms: now_ms()? })
+}
+
+fn count_refused(dates: &[Date]) -> usize {
+    dates.iter().filter(|it| it.outcome == Outcome::Refused).count()
+}
+
+/// Takes over the venue's open change of plan, if it has one. Its present runner, if any, then stops.
+async fn finish_earlier_change(
+    client: &Client,
+    venue: VenueId,
+    context: &Context,
+) -> anyhow::Result<()> {
+    let shard = client.shard_of(venue.slot());
+    if client.cluster_version(shard).await.context("read the cluster version")? < ClusterVersion::V5 {
+        bail!("this change needs cluster version 5; run `rowctl upgrade finalize` first");
     }
 
-    async fn check_dates(&mut self, context: &Context) -> anyhow::Result<Vec<Date>> {
-        let events = self.coming_dates().await?;
-        let bar = context.reporter.progress("checking dates");
-        bar.set_length(events.len() as u64);
+    let filter = OperationFilter { subject: Some(venue.0), ..OperationFilter::default() };
+    let open = client.operations(shard, &filter).await.context("list the venue's operations")?;
+    let Some(earlier) = open.iter().find(|operation| operation.is_exclusive) else { return Ok(()) };
 
-        let mut dates = Vec::new();
-        for event in &events {
-            let checked = self.check(event).await.with_context(|| format!("check {}", event.id))?;
-            dates.push(describe(event, checked));
-            bar.inc(1);
-        }
-        bar.finish_and_clear();
-        Ok(dates)
+    let failed = "finish an earlier change of the venue's plan; run the command again";
+    let found = client.operation(earlier.id).await.context(failed)?.value;
+    let Some(found) = found.filter(Operation::is_open) else { return Ok(()) };
+    if found.kind != hall_operation::KIND || state_of(&found)?.owes_emails() {
+        bail!("an API server is changing the venue; try again once it has finished");
     }
 
-    /// Checks each date again, since the previews of all dates would not fit in memory, and sales have gone on.
-    async fn change_dates(&mut self, context: &Context) -> anyhow::Result<Vec<Date>> {
-        let events = self.coming_dates().await?;
-        let bar = context.reporter.progress("changing dates");
-        bar.set_length(events.len() as u64);
+    let lease = Lease::take(client, found, runner()?).await.context(failed)?;
+    Box::pin(run(client, lease, context)).await.context(failed).map(drop)
+}
 
-        let history = Box::pin(History::read(self.client, self.venue)).await?;
-        let after = if self.hall == self.edited { None } else { Some(self.put_after().await?) };
-
-        let mut dates = Vec::new();
-        for event in &events {
-            let checked = self.check(event).await.with_context(|| format!("check {}", event.id))?;
-            let needs_record = match &checked {
-                Checked::Previewed(_) if after.is_some() => {
-                    let (principal, key) = (CLUSTER.into(), request_key());
-                    Box::pin(history.prepare_date(self.client, event, principal, key)).await?
-                }
-                Checked::Skipped(Outcome::Done) => {
-                    Box::pin(history.is_followed_by(self.client, event)).await?
-                }
-                Checked::Previewed(_) | Checked::Skipped(_) | Checked::Unmatched(_) => false,
-            };
-
-            let changed = self.change_date(event, checked).await;
-            let date = changed.with_context(|| format!("change {}", event.id))?;
-            if let Some(after) = after.filter(|_| needs_record) {
-                let map = self.client.event(event.id).await?.value.spec.map;
-                let followed = history.with_next(map, after);
-                Box::pin(hall_changes::record_followed(
-                    self.client,
-                    event.id,
-                    followed,
-                    CLUSTER.into(),
-                    request_key(),
-                ))
-                .await?;
-            }
-            dates.push(date);
-            bar.inc(1);
-        }
-        bar.finish_and_clear();
-        Ok(dates)
-    }
-
-    async fn change_date(&self, event: &Event, checked: Checked) -> anyhow::Result<Date> {
-        match checked {
-            Checked::Skipped(outcome) => Ok(Date::of(event, outcome)),
-            Checked::Unmatched(errors) => Err(errors.into()),
-            Checked::Previewed(found) => {
-                let (preview, report) = *found;
-                Box::pin(self.client.change_plan(&preview, CLUSTER, request_key())).await?;
-                let change = Some(plan_changes::Report { changed: true, ..report });
-                Ok(Date { change, ..Date::of(event, Outcome::Changed) })
-            }
-        }
-    }
-
-    async fn check(&mut self, event: &Event) -> anyhow::Result<Checked> {
-        let known = match self.latest.take().filter(|it| it.0 == event.spec.map) {
-            Some(known) => known,
-            None => {
-                let current = self.client.seat_map_of(event).await?;
-                let changes =
-                    DateComparison::new(&current, &self.hall, &self.edited, &self.renames);
-                (event.spec.map, current, changes)
-            }
-        };
-        let client = self.client;
-        let (_, current, changes) = &*self.latest.insert(known);
-
-        let change = match changes.choose(&client.removed_seats(event.id).await?) {
-            None => return Ok(Checked::Skipped(Outcome::OwnPlan)),
-            Some(Err(errors)) => return Ok(Checked::Unmatched(errors)),
-            Some(Ok(change)) => change,
-        };
-        let preview = Box::pin(client.preview_plan(event, change)).await?;
-
-        let keeps_seats = preview.change.removed.is_empty() && preview.restored.is_empty();
-        if keeps_seats && preview.change.map == *current {
-            return Ok(Checked::Skipped(Outcome::Done));
-        }
-        if preview.refusals.first().is_some_and(|it| it.code == ErrorCode::EventStateConflict) {
-            return Ok(Checked::Skipped(Outcome::Closed));
-        }
-        let report = plan_changes::report(current, &preview, Vec::new());
-        Ok(Checked::Previewed(Box::new((preview, report))))
-    }
-
-    /// Stores the new plan in which each place keeps its index.
-    async fn put_after(&self) -> anyhow::Result<SeatMapHash> {
-        let change = PlanChange::between(&self.hall, &self.edited, &self.renames)?;
-        let bytes = change.map.encode().context("encode the seat map")?;
-        Ok(self.client.put_seat_map(self.venue.slot(), &bytes, CLUSTER).await?)
-    }
-
-    /// Records the change, so that the lists of subscribers follow it also for the dates that it has left out.
-    async fn record_change(&self) -> anyhow::Result<()> {
-        let after = self.put_after().await?;
-        let before = self.client.venue(self.venue).await?.value.venue.map;
-        let at_ms = u64::try_from(Timestamp::now().as_millisecond()).context("read the clock")?;
-
-        let request = request_key();
-        let change = HallChange { at_ms, request, before, after };
-        hall_changes::record(self.client, self.venue, change, CLUSTER.into(), request).await?;
-        Ok(())
-    }
-
-    /// Gives the venue the plan as it was edited, without the removed seats that the maps of its dates keep.
-    async fn change_venue(&self) -> anyhow::Result<()> {
-        if self.hall == self.edited {
-            return Ok(());
-        }
-        Box::pin(self.record_change()).await.context("record the change")?;
-
-        let bytes = self.edited.encode().context("encode the seat map")?;
-        let map = self.client.put_seat_map(self.venue.slot(), &bytes, CLUSTER).await?;
-        let seats = u32::try_from(self.edited.seat_count()).unwrap_or(u32::MAX);
-        let capacity =
-            self.edited.areas.iter().fold(seats, |sum, area| sum.saturating_add(area.capacity));
-
-        // Its name or address may have changed meanwhile.
-        let venue = Venue { map, capacity, ..self.client.venue(self.venue).await?.value.venue };
-        self.client.put_venue(self.venue, venue, CLUSTER, request_key()).await?;
-        Ok(())
+fn state_of(operation: &Operation) -> anyhow::Result<State> {
+    match operation.standing.state.as_slice() {
+        [] => Ok(State::default()),
+        stored => serde_json::from_slice(stored).context("read the state of the change"),
     }
 }
 
-impl Date {
-    fn of(event: &Event, outcome: Outcome) -> Self {
-        let (event, name) = (event.id.to_string(), event.spec.name.clone());
-        Self { event, name, outcome, error: None, change: None }
+async fn check_dates(
+    client: &Client,
+    plans: &Arc<Plans>,
+    events: &[Event],
+    context: &Context,
+) -> anyhow::Result<Vec<Date>> {
+    let bar = context.reporter.progress("checking dates");
+    bar.set_length(events.len() as u64);
+
+    let mut dates = Vec::new();
+    for event in events {
+        let checked = plans.check(client, event).await;
+        dates.push(describe(event, checked.with_context(|| format!("check {}", event.id))?));
+        bar.inc(1);
+    }
+    bar.finish_and_clear();
+    Ok(dates)
+}
+
+async fn begin(client: &Client, goal: &Goal) -> anyhow::Result<Lease> {
+    let subject = (goal.hall().slot(), goal.hall().0);
+    let stored = serde_json::to_vec(goal)?;
+    let mut operation = draft(subject, request_key(), CLUSTER, hall_operation::KIND, stored);
+    (operation.organisation, operation.fingerprint) = (goal.organisation(), goal.fingerprint());
+
+    Lease::begin(client, operation, runner()?).await.context("begin the change; run the command again")
+}
+
+/// Takes the remaining steps of a change of plan.
+async fn run(
+    client: &Client,
+    mut lease: Lease,
+    context: &Context,
+) -> anyhow::Result<hall_operation::Outcome> {
+    let operation = lease.operation();
+    let goal: Goal = serde_json::from_slice(&operation.goal)?;
+    let mut state = state_of(operation)?;
+
+    // All runners share a journal, so that the shards skip a command that another one has sent.
+    let (user, key) = (operation.by, RequestKey(operation.nonce));
+    let attempt = Attempt::begin(client, operation.id.slot(), key).await?;
+    let client = &client.for_attempt(Some(attempt));
+
+    let bar = context.reporter.progress("changing dates");
+    loop {
+        let step = hall_operation::Context { client, user, key, plan_key: None, now_ms: now_ms()? };
+        match lease.keep_during(Box::pin(goal.advance(&mut state, step))).await? {
+            Step::Continue { done, total } => {
+                lease.save(serde_json::to_vec(&state)?, done, total).await?;
+                bar.set_length(total.into());
+                bar.set_position(done.into());
+            }
+            Step::Finished(outcome) => {
+                lease.finish(serde_json::to_vec(&outcome)?).await?;
+                bar.finish_and_clear();
+                return Ok(outcome);
+            }
+        }
+    }
+}
+
+fn mark_changed(dates: &mut [Date], outcome: &hall_operation::Outcome) {
+    for date in dates {
+        let left_out = outcome.left_out.iter().find(|it| it.event_id.as_ref() == Some(&date.event));
+        if let Some(conflict) = left_out {
+            (date.outcome, date.error) = (Outcome::Refused, Some(conflict.error().to_string()));
+        } else if let Some(change) = &mut date.change {
+            (date.outcome, change.changed) = (Outcome::Changed, true);
+        }
     }
 }
 
 fn describe(event: &Event, checked: Checked) -> Date {
-    match checked {
-        Checked::Skipped(outcome) => Date::of(event, outcome),
-        Checked::Unmatched(errors) => {
-            Date { error: Some(errors.to_string()), ..Date::of(event, Outcome::Refused) }
-        }
-        Checked::Previewed(found) => {
-            let (_, report) = *found;
+    let (outcome, error, change) = match checked {
+        Checked::Done => (Outcome::Done, None, None),
+        Checked::OwnPlan => (Outcome::OwnPlan, None, None),
+        Checked::Closed => (Outcome::Closed, None, None),
+        Checked::Unmatched(errors) => (Outcome::Refused, Some(errors.to_string()), None),
+        Checked::Previewed(current, preview) => {
+            let report = plan_changes::report(&current, &preview, Vec::new());
             let outcome = if report.conflicts == 0 { Outcome::Pending } else { Outcome::Refused };
-            Date { change: Some(report), ..Date::of(event, outcome) }
+            (outcome, None, Some(report))
         }
-    }
+    };
+    Date { event: event.id.to_string(), name: event.spec.name.clone(), outcome, error, change }
 }

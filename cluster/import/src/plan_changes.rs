@@ -8,7 +8,7 @@ use rowlock_client::plan_changes::{Effect, PlanPreview};
 use rowlock_client::types::EventId;
 use rowlock_client::{CLUSTER, Error};
 use rowlock_cluster_base::context::Context;
-use rowlock_facts::hall_changes;
+use rowlock_facts::{hall_changes, hall_renames};
 use rowlock_proto::seat_map::{SeatMap, flag};
 use serde::Serialize;
 
@@ -139,7 +139,7 @@ pub async fn change(args: &ChangeArgs, context: &Context) -> anyhow::Result<Repo
 
     confirm_risks(&[&report], &args.edit, context)?;
 
-    let has_renames = !preview.change.renamed.is_empty();
+    let has_renames = !hall_renames::renamed(&current, &preview.change.map).is_empty();
     Box::pin(hall_changes::record_before_own_change(
         &client,
         &event,

@@ -1,36 +1,43 @@
 //! Changes the seating plan of a hall together with its coming dates (decision 0095).
 //!
-//! No progress is stored: each request compares every date with the edited plan.
+//! A request compares every date with the edited plan, and then begins the operation of [`hall_operation`]. The code
+//! handles these cases:
 //! - One date would be refused: all are checked first, and none changes.
-//! - A request is interrupted, or a sale comes between: the hall changes last, so a repeat still recognises the dates that
-//!   have its old plan.
+//! - The change outlasts the request: the answer counts the remaining dates. A request for the same change, under any key,
+//!   waits for that operation instead of beginning another.
 //! - A date has the edited plan already: it is compared without the renames, so no row is renamed twice.
 //! - The hall has the labels of the edited plan already: renames are refused, unless they repeat its latest change.
 //! - A date has a plan of its own: it stays as it is, since the hall's plan would undo that date's changes.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use api_base::problem::{Problem, is_outage};
 use api_base::time;
-use rowlock_client::Answered;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use rowlock_client::operations::{Operation, OperationFilter, OperationId};
 use rowlock_client::plan::change::{DateComparison, PlanChange};
-use rowlock_client::plan_changes::PlanPreview;
-use rowlock_client::types::{Event, EventId, EventState, Venue, VenueEntry};
-use rowlock_facts::attributes::values::HallChange;
-use rowlock_facts::hall_changes::{self, History};
-use rowlock_proto::{ErrorCode, SeatMapHash};
+use rowlock_client::types::{Event, EventState, OrganisationId, VenueEntry, VenueId};
+use rowlock_client::{Answered, Error};
+use rowlock_facts::hall_changes;
+use rowlock_facts::hall_operation::{self, Conflict, Context, Outcome, Reach, State, Step};
+use rowlock_proto::{ErrorCode, RequestKey, SeatMapHash};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
+use tokio::time::timeout;
 
+use super::managed_events;
 use super::plan_changes::{Edit, EditedPlan, Preview, seats_not_kept};
-use crate::access::{self, Permission};
-use crate::app::Call;
+use crate::app::{App, Call};
 use crate::caches::idempotency::venue_edit_key;
-use crate::layout::{Layout, encode_map};
+use crate::hash::sha256;
+use crate::layout::Layout;
+use crate::notify::renamed_seats;
+use crate::operations::{self, Goal, Next, Origin, Run, Subject};
 
-/// Dates that one request changes, so that it ends in time and callers can show progress.
-const DATES_PER_REQUEST_MAX: usize = 20;
-/// Seats in the plans of those dates, all of which are in memory until they are sent.
-const SEATS_PER_REQUEST_MAX: usize = 500_000;
+/// Time after which a request answers with the progress of its operation.
+const WAIT_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
 pub enum DateOutcome<T> {
@@ -54,8 +61,6 @@ pub struct HallPreview<T> {
     pub notes: Vec<String>,
     /// In order of time.
     pub dates: Vec<(Event, DateOutcome<T>)>,
-    /// The changes of the first pending dates. A preview has none.
-    next: Vec<PlanPreview>,
 }
 
 impl<T> HallPreview<T> {
@@ -75,34 +80,21 @@ struct Comparison {
     changes: DateComparison,
 }
 
-/// Returns the hall's coming events that the caller manages. Any organisation can use a hall that has no owner.
 async fn coming_dates(call: &Call, hall: &VenueEntry) -> Result<Vec<Event>, Problem> {
-    let Call { app, caller, .. } = call;
-    let found = app.index.events_at_venue(hall.id, time::now_ms()..u64::MAX).map_err(|error| {
-        tracing::error!(%error, "failed to search for a venue's events");
-        Problem::internal()
-    })?;
-
     let mut dates = Vec::new();
-    for id in found.into_keys() {
-        match access::is_allowed_for_event(app, caller, Permission::Manage, id).await {
-            Ok(true) => dates.push(app.inventory.event(id).await?.value),
-            Ok(false) => {}
-            Err(problem) if problem.code() == ErrorCode::EventNotFound => {}
-            Err(problem) => return Err(problem),
-        }
+    for id in managed_events(call, hall.id).await? {
+        dates.push(call.app.inventory.event(id).await?.value);
     }
     dates.retain(|it| it.state != EventState::Cancelled);
     dates.sort_by_key(|it| (it.spec.date_ms, it.id));
     Ok(dates)
 }
 
-/// Checks all coming dates, and keeps the changes of at most `next_max`.
+/// Checks all coming dates.
 async fn survey<T: Send>(
     call: &Call,
     hall: &VenueEntry,
     edit: &Arc<Edit>,
-    next_max: usize,
     describe: fn(Preview) -> T,
 ) -> Result<HallPreview<T>, Problem> {
     let app = &call.app;
@@ -122,7 +114,7 @@ async fn survey<T: Send>(
     let compare = move || new.compare_hall(&old.map, latest_plans.as_ref());
     let change = app.parse_import(compare).await?;
 
-    let (mut dates, mut next) = (Vec::new(), Vec::new());
+    let mut dates = Vec::new();
     // Most dates have the map of the date before.
     let mut latest: Option<Comparison> = None;
     for event in coming_dates(call, hall).await? {
@@ -153,7 +145,7 @@ async fn survey<T: Send>(
                 let not_kept = Box::pin(seats_not_kept(app, &plan)).await?;
                 let current = Arc::clone(&comparison.current);
                 let preview = Preview { current, plan, notes: Vec::new(), not_kept };
-                outcome_of(preview, &mut next, next_max, describe)
+                outcome_of(preview, describe)
             }
         };
         dates.push((event, outcome));
@@ -161,16 +153,10 @@ async fn survey<T: Send>(
     }
 
     let (based_on, notes) = (hall.venue.map, edit.plan.notes.clone());
-    Ok(HallPreview { based_on, current: layout, change, notes, dates, next })
+    Ok(HallPreview { based_on, current: layout, change, notes, dates })
 }
 
-/// Classifies a checked change, and adds it to `next` if this request is to make it.
-fn outcome_of<T>(
-    preview: Preview,
-    next: &mut Vec<PlanPreview>,
-    next_max: usize,
-    describe: fn(Preview) -> T,
-) -> DateOutcome<T> {
+fn outcome_of<T>(preview: Preview, describe: fn(Preview) -> T) -> DateOutcome<T> {
     let Preview { current, plan, .. } = &preview;
     if plan.change.map == current.map && plan.change.removed.is_empty() && plan.restored.is_empty()
     {
@@ -181,12 +167,7 @@ fn outcome_of<T>(
     match checked {
         Err(problem) if problem.code() == ErrorCode::EventStateConflict => DateOutcome::Closed,
         Err(problem) => DateOutcome::Refused(problem, Some(describe(preview))),
-        Ok(()) => {
-            if next.len() < next_max {
-                next.push(plan.clone());
-            }
-            DateOutcome::Pending(describe(preview))
-        }
+        Ok(()) => DateOutcome::Pending(describe(preview)),
     }
 }
 
@@ -198,155 +179,180 @@ pub async fn preview<T: Send>(
     describe: fn(Preview) -> T,
 ) -> Result<HallPreview<T>, Problem> {
     let edit = Arc::new(edited.parse(&call.app).await?);
-    Box::pin(survey(call, hall, &edit, 0, describe)).await
+    Box::pin(survey(call, hall, &edit, describe)).await
 }
 
-/// A change of the hall that is under way.
-struct NextChange {
-    history: History,
-    /// The new plan, in which each place keeps its index.
-    after: SeatMapHash,
-}
+#[derive(Debug, Deserialize, Serialize)]
+#[serde(transparent)]
+pub(crate) struct ChangeHallPlan(hall_operation::Goal);
 
-impl NextChange {
-    async fn begin(call: &Call, hall: &VenueEntry, change: &PlanChange) -> Result<Self, Problem> {
-        let Call { app, caller, .. } = call;
-        let bytes = encode_map(&change.map)?;
-        let after = app.inventory.put_seat_map(hall.id.slot(), &bytes, caller.user).await?;
-        Ok(Self { history: History::read(&app.inventory, hall.id).await?, after })
+impl Goal for ChangeHallPlan {
+    const KIND: &'static str = hall_operation::KIND;
+    type State = State;
+    type Outcome = Outcome;
+
+    fn subject(&self) -> Subject {
+        self.0.hall().into()
     }
 
-    /// Returns true if a date is to get its record once it has the edited plan.
-    async fn prepare_date(&self, call: &Call, date: EventId) -> Result<bool, Problem> {
-        let Call { app, caller, request } = call;
-        let date = app.inventory.event(date).await?.value;
-        let (principal, key) = (caller.user.into(), request.step_key());
-        Ok(self.history.prepare_date(&app.inventory, &date, principal, key).await?)
+    fn organisation(&self) -> Option<OrganisationId> {
+        self.0.organisation()
     }
 
-    /// Records on a date that it has the edited plan.
-    async fn record_date(&self, call: &Call, date: EventId) -> Result<(), Problem> {
-        let Call { app, caller, request } = call;
-        let map = app.inventory.event(date).await?.value.spec.map;
-        let followed = self.history.with_next(map, self.after);
-
-        // The date's plan changes once for all repeats of a request, so its record must too.
-        let key = request.for_part(format!("hall changes of {date}")).key();
-        match hall_changes::record_followed(&app.inventory, date, followed, caller.user.into(), key)
-            .await
-        {
-            Err(error) if error.code() == Some(ErrorCode::IdempotencyKeyReused) => Ok(()),
-            recorded => Ok(recorded?),
-        }
+    fn fingerprint(&self) -> u64 {
+        self.0.fingerprint()
     }
 
-    /// Records the change, so that the lists of subscribers follow it also for the dates that it has left out.
-    async fn record(&self, call: &Call, hall: &VenueEntry) -> Result<(), Problem> {
-        let Call { app, caller, request } = call;
-        let change = HallChange {
-            at_ms: time::now_ms(),
-            request: request.key(),
-            before: hall.venue.map,
-            after: self.after,
+    fn advance<'a>(
+        &'a self,
+        state: &'a mut State,
+        run: &'a Run,
+    ) -> BoxFuture<'a, Result<Next<Outcome>, Problem>> {
+        let step = async move {
+            let app = &run.app;
+            let date = self.0.next_date(state);
+            let context = Context {
+                client: &app.inventory,
+                user: run.by,
+                key: venue_edit_key(run.request.key()),
+                plan_key: date.map(|date| renamed_seats::hall::plan_key(run, date)),
+                now_ms: time::now_ms(),
+            };
+
+            let step = self.0.advance(state, context).await;
+            match date {
+                Some(date) => app.events.evict(date),
+                None => app.venue_maps.invalidate(self.0.hall()),
+            }
+
+            let outcome = match step? {
+                Step::Continue { done, total } => return Ok(Next::Continue { done, total }),
+                Step::Finished(outcome) => outcome,
+            };
+            if state.owes_emails() {
+                let (hall, dates) = (self.0.hall(), Vec::from_iter(self.0.dates(state)));
+                Box::pin(renamed_seats::hall::announce(run, (hall, self.organisation()), &dates)).await?;
+            }
+            Ok(Next::Finished(outcome))
         };
-        let (principal, key) = (caller.user.into(), request.step_key());
-        Ok(hall_changes::record(&app.inventory, hall.id, change, principal, key).await?)
+        step.boxed()
     }
 }
 
-/// Returns the number of dates that one request gives a plan with this many seats.
-pub fn dates_per_request(seat_count: usize) -> usize {
-    (SEATS_PER_REQUEST_MAX / seat_count.max(1)).clamp(1, DATES_PER_REQUEST_MAX)
+#[derive(Debug, Default)]
+pub struct Progress {
+    /// Number of the dates that have yet to change. It is 0 only once the hall has changed too.
+    pub remaining: usize,
+    /// The ids of the dates that have refused after the change had begun, each with its problem.
+    pub left_out: Vec<(String, Problem)>,
 }
 
-/// Changes the next dates, and after the last one the hall. Returns the number of dates that remain.
+/// Changes the hall and its dates, or waits for the operation that does so.
 pub async fn change(
     call: &Call,
-    hall: Answered<VenueEntry>,
+    hall: VenueId,
     edited: EditedPlan,
-) -> Result<Answered<usize>, Problem> {
-    let Call { app, caller, request } = call;
-    let Answered { value: hall, at } = hall;
+) -> Result<Answered<Progress>, Problem> {
+    let app = &call.app;
     let edit = Arc::new(edited.parse(app).await?);
-    let next_max = dates_per_request(edit.plan.map.seat_count());
-    let found = Box::pin(survey(call, &hall, &edit, next_max, drop)).await;
-    if app.is_replay() {
-        return match found {
-            Ok(found) => Ok(Answered { value: found.count_remaining(), at }),
-            Err(problem) if is_outage(problem.code()) => Err(problem),
-            // A later change has replaced this one.
-            Err(_) => Ok(Answered { value: 0, at }),
+    let map = SeatMapHash(sha256(&[edit.plan.bytes.as_slice()]));
+    let fingerprint = hall_operation::fingerprint(map, &edit.renames);
+
+    let progress = if let Some(key) = begun_under(call, hall, fingerprint).await? {
+        let joining = move |app: App| async move {
+            let outcome = operations::earlier::<ChangeHallPlan>(&app, hall.into(), key, fingerprint);
+            outcome.await?.ok_or_else(|| Problem::from(Error::Unknown))
         };
+        follow(app, Subject::from(hall).operation_of(key), joining).await?
+    } else if app.is_replay() {
+        Progress::default()
+    } else {
+        Box::pin(begin(call, hall, &edit)).await?
+    };
+
+    let at = app.inventory.venue(hall).await.map_err(|error| Problem::from(error).after_side_effect())?.at;
+    Ok(Answered { value: progress, at })
+}
+
+/// Returns the key of this request's operation, or else of an open one that makes the same change.
+async fn begun_under(call: &Call, hall: VenueId, fingerprint: u64) -> Result<Option<RequestKey>, Error> {
+    let Call { app, request, .. } = call;
+    if !operations::is_available(app, hall.slot()).await? {
+        return Ok(None);
     }
 
-    let found = found?;
-    let remaining = found.count_remaining() - found.next.len();
-    let mut done = Vec::new();
-    for (event, outcome) in found.dates {
+    let own = app.inventory.operation(Subject::from(hall).operation_of(request.key())).await?;
+    if own.value.is_some() {
+        return Ok(Some(request.key()));
+    }
+
+    let filter = OperationFilter { subject: Some(hall.0), ..OperationFilter::default() };
+    let open = app.inventory.operations(app.inventory.shard_of(hall.slot()), &filter).await?;
+    let same = open.iter().find(|it| it.kind == hall_operation::KIND && it.fingerprint == fingerprint);
+    Ok(same.map(|operation| operation.key))
+}
+
+async fn begin(call: &Call, hall: VenueId, edit: &Arc<Edit>) -> Result<Progress, Problem> {
+    let app = &call.app;
+
+    // Dates that another change has reached would look as if they had plans of their own.
+    operations::settle(app, hall.into()).await?;
+    let entry = app.inventory.venue(hall).await?.value;
+    let found = Box::pin(survey(call, &entry, edit, drop)).await?;
+    if found.count_remaining() == 0 && found.current.map == edit.plan.map {
+        return Ok(Progress::default());
+    }
+
+    let mut dates = Vec::new();
+    for (event, outcome) in &found.dates {
         match outcome {
             DateOutcome::Refused(problem, _) => {
-                return Err(problem.with("conflictingEventId", json!(event.id.to_string())));
+                return Err(problem.clone().with("conflictingEventId", json!(event.id.to_string())));
             }
-            DateOutcome::Done => done.push(event),
-            DateOutcome::Pending(()) | DateOutcome::OwnPlan | DateOutcome::Closed => {}
+            DateOutcome::Pending(()) | DateOutcome::Done => dates.push(event),
+            DateOutcome::OwnPlan | DateOutcome::Closed => {}
         }
     }
 
-    let next_change = if found.current.map == edit.plan.map {
-        None
-    } else {
-        Some(Box::pin(NextChange::begin(call, &hall, &found.change)).await?)
+    // A seat map that no venue uses is no effect for the caller.
+    let outside_request = app.inventory.for_attempt(None);
+    let map = outside_request.put_seat_map(hall.slot(), &edit.plan.bytes, call.caller.user).await?;
+    let renames = edit.renames.clone();
+    let goal = hall_operation::Goal::new(&entry, map, renames, &dates, Reach::SameOrganisations);
+
+    let origin = Origin::of(call);
+    let performing = move |app: App| async move { operations::perform(&app, origin, ChangeHallPlan(goal)).await };
+    follow(app, Subject::from(hall).operation_of(origin.key), performing).await
+}
+
+/// Awaits an operation for a while. `work` has a task of its own, so that it goes on after the answer.
+async fn follow<F>(app: &App, id: OperationId, work: impl FnOnce(App) -> F) -> Result<Progress, Problem>
+where
+    F: Future<Output = Result<Outcome, Problem>> + Send + 'static,
+{
+    let Ok(ended) = timeout(WAIT_MAX, app.spawn(work)).await else {
+        let found = app.inventory.operation(id).await.ok().and_then(|found| found.value);
+        let Operation { standing, .. } = found.ok_or(Error::Unknown)?;
+        let remaining = standing.total.saturating_sub(standing.done).max(1) as usize;
+        return Ok(Progress { remaining, left_out: Vec::new() });
     };
 
-    // An earlier attempt has finished without storing its answer, and a later change has replaced it.
-    let mut recorded = next_change.iter().flat_map(|it| &it.history.changes);
-    if recorded.any(|change| change.request == request.key()) {
-        return Ok(Answered { value: 0, at });
+    let outcome = ended.map_err(|_| Problem::internal())??;
+    if let Some(conflict) = outcome.refusal {
+        let problem = problem_of(&conflict);
+        return Err(match conflict.event_id {
+            Some(date) => problem.with("conflictingEventId", json!(date)),
+            None => problem,
+        });
     }
 
-    for plan in &found.next {
-        let needs_record = match &next_change {
-            Some(next_change) => Box::pin(next_change.prepare_date(call, plan.event)).await?,
-            None => false,
-        };
+    let left_out = outcome.left_out.iter().filter_map(|it| Some((it.event_id.clone()?, problem_of(it))));
+    Ok(Progress { remaining: 0, left_out: left_out.collect() })
+}
 
-        let send = |key| Box::pin(app.inventory.change_plan(plan, caller.user, key));
-        let changed = request.once(&format!("plan of {}", plan.event), send).await;
-        app.events.evict(plan.event);
-        changed.map_err(|error| {
-            let mut problem = Problem::of_event(error, plan.event);
-            problem
-                .detail
-                .push_str("; earlier dates may have changed, and a repeat finishes the rest");
-            problem.with("conflictingEventId", json!(plan.event.to_string()))
-        })?;
-
-        if needs_record && let Some(next_change) = &next_change {
-            let recorded = Box::pin(next_change.record_date(call, plan.event)).await;
-            recorded.map_err(Problem::after_side_effect)?;
-        }
+fn problem_of(conflict: &Conflict) -> Problem {
+    match conflict.event_id.as_ref().and_then(|id| id.parse().ok()) {
+        Some(date) => Problem::of_event(conflict.error(), date),
+        None => conflict.error().into(),
     }
-    let Some(next_change) = next_change.filter(|_| remaining == 0) else {
-        return Ok(Answered { value: remaining, at });
-    };
-
-    // An interrupted request may have left some of these without their record.
-    for date in done {
-        if Box::pin(next_change.history.is_followed_by(&app.inventory, &date)).await? {
-            Box::pin(next_change.record_date(call, date.id)).await?;
-        }
-    }
-    Box::pin(next_change.record(call, &hall)).await?;
-
-    // The hall gets the plan as it was edited, without the removed seats that the maps of its dates keep.
-    let map = app.inventory.put_seat_map(hall.id.slot(), &edit.plan.bytes, caller.user).await?;
-    let capacity = super::capacity_of(&edit.plan.map);
-    let storing = Box::pin(async {
-        // Its name or address may have changed meanwhile.
-        let venue = Venue { map, capacity, ..app.inventory.venue(hall.id).await?.value.venue };
-        app.inventory.put_venue(hall.id, venue, caller.user, venue_edit_key(request.key())).await
-    });
-    let put = app.with_edit_lock(&hall.id.to_string(), request, storing).await??;
-    app.venue_maps.invalidate(hall.id);
-    Ok(put.map(|()| 0))
 }

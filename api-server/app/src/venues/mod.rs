@@ -1,8 +1,10 @@
 //! Venues and their seating plans.
 
+pub(crate) mod edit;
 pub mod hall_plans;
 pub mod own_plans;
 pub mod plan_changes;
+pub(crate) mod replace_map;
 pub mod seating_plans;
 
 use std::time::Duration;
@@ -10,19 +12,20 @@ use std::time::Duration;
 use api_base::problem::Problem;
 use api_base::time;
 use api_base::words::SearchWords;
-use rowlock_client::types::{Event, Venue, VenueEntry, VenueId};
+use rowlock_client::types::{Event, EventId, Venue, VenueEntry, VenueId};
 use rowlock_client::{Answered, Error};
-use rowlock_proto::seat_map::SeatMap;
+use rowlock_facts::hall_operation::capacity_of;
+use rowlock_proto::ErrorCode;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
+use self::edit::{Details, EditVenue};
 use self::seating_plans::{ParsedPlan, Source};
 use crate::access::{self, Permission};
 use crate::app::{App, Call};
-use crate::caches::idempotency::venue_edit_key;
-use crate::events::details;
 use crate::fields::{self, check_length};
+use crate::operations::{self, Origin};
 
 /// Maximum bytes of an address.
 const ADDRESS_BYTES_MAX: usize = 1_024;
@@ -107,11 +110,6 @@ fn check_text_fields(name: &str, city: &str, country: &str, address: &str) -> Re
     fields::check_name("city", city)?;
     fields::check_name("country", country)?;
     check_length("address", address, ADDRESS_BYTES_MAX)
-}
-
-fn capacity_of(map: &SeatMap) -> u32 {
-    let seats = u32::try_from(map.seat_count()).unwrap_or(u32::MAX);
-    map.areas.iter().fold(seats, |sum, area| sum.saturating_add(area.capacity))
 }
 
 /// The parameters of a request for a new venue. They are no part of its body, so a repeat may have others.
@@ -228,33 +226,48 @@ pub async fn update(
     entry: VenueEntry,
     change: VenueChange,
 ) -> Result<Answered<VenueEntry>, Problem> {
-    let Call { app, caller, request } = call;
+    let app = &call.app;
     let VenueEntry { id, venue } = entry;
-    let venue = Venue {
-        name: change.name.unwrap_or(venue.name),
-        city: change.city.unwrap_or(venue.city),
-        country: change.country.unwrap_or(venue.country),
-        address: change.address.unwrap_or(venue.address),
-        position_e6: parse_coordinates(change.latitude, change.longitude)?.or(venue.position_e6),
-        time_zone: match &change.time_zone {
-            Some(name) => parse_time_zone(name)?,
-            None => venue.time_zone,
-        },
-        ..venue
+    let details = Details {
+        name: change.name,
+        city: change.city,
+        country: change.country,
+        address: change.address,
+        position_e6: parse_coordinates(change.latitude, change.longitude)?,
+        time_zone: change.time_zone.as_deref().map(parse_time_zone).transpose()?,
     };
+    let venue = details.applied_to(venue);
     check_text_fields(&venue.name, &venue.city, &venue.country, &venue.address)?;
-    let put = app
-        .inventory
-        .put_venue(id, venue.clone(), caller.user, venue_edit_key(request.key()))
-        .await?;
-    app.streets.invalidate(id);
-    // A repeat has changed nothing, and its events must follow the venue as it is now.
-    let entry = match put.at.first_index {
-        0 => VenueEntry { id, venue },
-        _ => app.inventory.venue(id).await?.value,
+
+    let goal = EditVenue {
+        venue: id.0,
+        organisation: venue.organisation.map(|id| id.0),
+        details,
+        events: managed_events(call, id).await?.into_iter().map(|id| id.0).collect(),
     };
-    details::apply_venue_change(call, &entry).await?;
-    Ok(put.map(|()| entry))
+    operations::perform(app, Origin::of(call), goal).await?;
+    Ok(app.inventory.venue(id).await?)
+}
+
+/// Returns the coming events of a venue that the caller manages. Any organisation can use a venue that has no owner, and
+/// one organisation must not change the location or the seats on another's tickets.
+async fn managed_events(call: &Call, venue: VenueId) -> Result<Vec<EventId>, Problem> {
+    let Call { app, caller, .. } = call;
+    let found = app.index.events_at_venue(venue, time::now_ms()..u64::MAX).map_err(|error| {
+        tracing::error!(%error, "failed to search for a venue's events");
+        Problem::internal()
+    })?;
+
+    let mut managed = Vec::new();
+    for id in found.into_keys() {
+        match access::is_allowed_for_event(app, caller, Permission::Manage, id).await {
+            Ok(true) => managed.push(id),
+            Ok(false) => {}
+            Err(problem) if problem.code() == ErrorCode::EventNotFound => {}
+            Err(problem) => return Err(problem),
+        }
+    }
+    Ok(managed)
 }
 
 /// Returns the venues that the caller manages and whose name or city matches `text`, ordered by name.

@@ -18,12 +18,11 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
+use super::replace_map::{CLOSED, ReplaceMap};
 use super::seating_plans::{ParsedPlan, Source, invalid_plan};
 use crate::app::{App, Call};
 use crate::layout::Layout;
-use crate::seasons::incomplete_renewals;
-
-const CLOSED: &str = "the event is cancelled or over, so its plan can't change";
+use crate::operations::{self, Origin};
 
 /// The whole edited plan, in one of the formats of `POST /venues`.
 #[derive(Debug, Deserialize, ToSchema)]
@@ -124,7 +123,7 @@ pub(super) async fn seats_not_kept(
 pub(super) struct Edit {
     pub(super) plan: ParsedPlan,
     pub(super) based_on: Option<String>,
-    renames: Renames,
+    pub(super) renames: Renames,
     /// The field of the request that has the plan.
     field: &'static str,
 }
@@ -195,8 +194,6 @@ impl Edit {
         event: &Event,
         change: PlanChange,
     ) -> Result<PlanPreview, Problem> {
-        Box::pin(incomplete_renewals::complete_for(app, event.id)).await?;
-
         let plan = Box::pin(app.inventory.preview_plan(event, change)).await?;
         if plan.change.removed.len() > SEATS_MAX {
             let detail =
@@ -231,21 +228,32 @@ pub async fn change(
     event: Answered<Event>,
     edited: EditedPlan,
 ) -> Result<Position, Problem> {
-    let (Call { app, caller, request }, Answered { value: event, at }) = (call, event);
+    let (Call { app, caller, request }, Answered { value: mut event, at }) = (call, event);
     if app.is_replay() {
         return Ok(at);
     }
+
+    // A repeat would find the seats under their new labels.
+    let id = event.id;
+    if operations::earlier::<ReplaceMap>(app, id.into(), request.key(), 0).await?.is_some() {
+        return Ok(app.inventory.event(id).await?.at);
+    }
     if app.was_applied(request.key()) {
-        // The seats have their new labels, so only the last step is left.
+        // The first attempt came before the upgrade was finalised, so nobody else takes its last step.
         let edited = EditedPlan { renames: Vec::new(), based_on: None, ..edited };
         let rest = preview(app, &event, edited).await.map_err(Problem::after_side_effect)?;
         let restored = app.inventory.restore_seats(&rest.plan, caller.user).await;
         return restored.map(|()| at).map_err(|error| Problem::from(error).after_side_effect());
     }
-    let plan = preview(app, &event, edited).await?.plan;
-    plan.check().map_err(|error| Problem::of_event(error, event.id))?;
+    if operations::settle(app, id.into()).await? {
+        event = app.inventory.event(id).await?.value;
+    }
 
-    let has_renames = !plan.change.renamed.is_empty();
+    let Preview { current, plan, .. } = preview(app, &event, edited).await?;
+    plan.check().map_err(|error| Problem::of_event(error, id))?;
+
+    // Both records only describe the plan that the event has now, so they are true even if the change never follows.
+    let has_renames = !hall_renames::renamed(&current.map, &plan.change.map).is_empty();
     let (principal, key) = (caller.user.into(), request.step_key());
     Box::pin(hall_changes::record_before_own_change(
         &app.inventory,
@@ -257,30 +265,12 @@ pub async fn change(
     .await?;
 
     // An offer of renewals warns of the old labels.
-    if !plan.change.renamed.is_empty() && !app.fresh_attributes(event.id).await?.has(RENAMED_FROM) {
+    if !plan.change.renamed.is_empty() && !app.fresh_attributes(id).await?.has(RENAMED_FROM) {
         let patch = Patch::default().set(RENAMED_FROM, event.spec.map);
-        Box::pin(app.set_attributes(event.id, patch, caller.user, request.step_key())).await?;
+        Box::pin(app.set_attributes(id, patch, caller.user, request.step_key())).await?;
     }
 
-    // The cluster can still refuse it, if a sale has come between.
-    let changed = Box::pin(app.inventory.change_plan(&plan, caller.user, request.key())).await;
-    app.events.evict(event.id);
-    changed.map(|it| it.at).map_err(|error| {
-        let detail = match error.code() {
-            Some(ErrorCode::SeatTaken) => {
-                "a removed seat is held or sold; exchange or refund it first"
-            }
-            Some(ErrorCode::PricesInUse) => {
-                "a place that is or was booked can't get another category"
-            }
-            Some(ErrorCode::CapacityInUse) => {
-                "a standing area would have fewer places than are held, sold or blocked"
-            }
-            Some(ErrorCode::EventStateConflict) => CLOSED,
-            _ => return Problem::of_event(error, event.id),
-        };
-        let mut problem = Problem::of_event(error, event.id);
-        detail.clone_into(&mut problem.detail);
-        problem
-    })
+    let goal = Box::pin(ReplaceMap::prepare(call, &event, plan)).await?;
+    operations::perform(app, Origin::of(call), goal).await?;
+    Ok(app.inventory.event(id).await?.at)
 }

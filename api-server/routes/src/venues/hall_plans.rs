@@ -1,7 +1,7 @@
 //! Changes of a venue's seating plan, together with its coming events.
 
 use api_app::app::Call;
-use api_app::venues::hall_plans::{self, DateOutcome, HallPreview};
+use api_app::venues::hall_plans::{self, DateOutcome, HallPreview, Progress};
 use api_app::venues::plan_changes::{EditedPlan, Preview};
 use api_base::problem::Problem;
 use api_base::query::Query;
@@ -25,13 +25,25 @@ endpoints! {
 const AFFECTED_PER_DATE_MAX: usize = 200;
 
 #[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
 #[schema(as = VenuePlanChange)]
 struct HallChangeView {
-    /// Number of events that have yet to change. While it is not 0, send the request again, with a new idempotency key.
+    /// Number of events that have yet to change. They do so by themselves. To wait for them, send the request again.
     remaining: usize,
+    /// Events that keep their plan, because they have refused the change after it had begun. Missing if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    left_out: Vec<LeftOutView>,
     /// Only with `dryRun`.
     #[serde(skip_serializing_if = "Option::is_none")]
     preview: Option<HallPreviewView>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = VenuePlanLeftOut)]
+struct LeftOutView {
+    event_id: String,
+    refusal: RefusalView,
 }
 
 /// The preview of a change of a venue's plan. The numbers count the venue's seats.
@@ -116,7 +128,7 @@ impl HallChangeView {
             dates,
             notes,
         };
-        Self { remaining, preview: Some(preview) }
+        Self { remaining, left_out: Vec::new(), preview: Some(preview) }
     }
 }
 
@@ -125,13 +137,13 @@ impl HallChangeView {
 /// Each event changes as with `PUT /events/{eventId}/seat-map`, and events that you create later get the new plan. Events
 /// with a plan of their own stay as they are. If one event would be refused, none changes, and `conflictingEventId` names it.
 ///
-/// One request changes up to 20 events, or fewer if the plan has over 25,000 seats, and the venue after the last. Repeat it
-/// until `remaining` is 0. A repeat also finishes a change that was interrupted.
+/// A change that has begun finishes by itself, with the venue last. If it takes over ten seconds, the answer counts the
+/// `remaining` events. Repeat the request until that is 0 to get the result.
 #[utoipa::path(put, path = "/venues/{venueId}/seat-map", tag = "venues", request_body = EditedPlan,
     params(("dryRun" = Option<bool>, Query, description = "true: only report what would change, and what prevents it")),
     responses((status = 200, description = "The progress, or with `dryRun` the preview", body = HallChangeView),
         (status = 409, description = "seat-taken, prices-in-use, capacity-in-use, quota-kept, seat-map-changed, \
-            event-state-conflict, cancellation-pending"),
+            event-state-conflict, cancellation-pending, upgrade-not-finalized"),
         (status = 422, description = "invalid, seat-map-invalid")))]
 pub(crate) async fn change(
     call: Call,
@@ -148,7 +160,13 @@ pub(crate) async fn change(
         return Ok(reply::json_at(StatusCode::OK, venue.at, &HallChangeView::of(found)));
     }
 
-    let changed = Box::pin(hall_plans::change(&call, venue, body.value)).await?;
-    let view = HallChangeView { remaining: changed.value, preview: None };
+    let changed = Box::pin(hall_plans::change(&call, venue.value.id, body.value)).await?;
+    let Progress { remaining, left_out } = changed.value;
+    let left_out = left_out.into_iter().map(|(event_id, problem)| LeftOutView {
+        event_id,
+        refusal: RefusalView { code: problem.code().as_str(), detail: problem.detail },
+    });
+
+    let view = HallChangeView { remaining, left_out: left_out.collect(), preview: None };
     Ok(reply::json_at(StatusCode::OK, changed.at, &view))
 }

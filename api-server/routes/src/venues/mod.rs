@@ -126,7 +126,8 @@ pub(crate) async fn create(call: Call, query: Query, body: Upload) -> Result<Res
 /// Also updates the location of those upcoming events at the venue that you manage. The seating plan and the
 /// organisation can't change.
 #[utoipa::path(patch, path = "/venues/{venueId}", tag = "venues", request_body = VenueChange,
-    responses((status = 200, description = "The venue as it is now", body = VenueView)))]
+    responses((status = 200, description = "The venue as it is now", body = VenueView),
+        (status = 409, description = "upgrade-not-finalized")))]
 pub(crate) async fn update(
     call: Call,
     venue: Answered<VenueEntry>,

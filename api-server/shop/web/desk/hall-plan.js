@@ -101,14 +101,19 @@ export default async function hallPlan({ hall: id }) {
   /** @param {object} body */
   async function save(body) {
     Object.assign(bar, { hidden: false, max: Math.max(total, 1) });
-    let remaining = Infinity;
-    while (remaining > 0) {
-      const answer = await api.put(path, body);
-      if (answer.remaining >= remaining)
-        throw new Error(t("Some dates have not changed yet. Press “Save plan” again."));
-      remaining = answer.remaining;
-      Object.assign(bar, { value: total - remaining });
-    }
+    let answer;
+    do {
+      answer = await api.put(path, body);
+      Object.assign(bar, { value: total - answer.remaining });
+    } while (answer.remaining > 0);
+
+    if (answer.leftOut)
+      throw new Error(
+        t(
+          "The hall has its new plan. Dates that have kept their old one, because they changed meanwhile: {0}. Change each on its tab “Seating plan”.",
+          number(answer.leftOut.length),
+        ),
+      );
   }
 
   const review = await planReview({
@@ -117,7 +122,7 @@ export default async function hallPlan({ hall: id }) {
     basedOn: venue.seatMapHash,
     source: `.${id}.${venue.seatMapHash}`,
     about: t(
-      "This changes the hall, its coming dates and the events that you create later. If saving is interrupted, save again: it goes on where it stopped.",
+      "This changes the hall, its coming dates and the events that you create later. Once saving has begun, it finishes even if you close this page.",
     ),
     check,
     save,

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use api_app::app::PLAN_REQUESTS_MAX;
-use api_app::venues::hall_plans::dates_per_request;
 use serde_json::{Value, json};
 
 use crate::harness::{Server, venue_with_floor};
@@ -303,11 +302,6 @@ async fn dates_follow_a_second_change_of_their_hall_that_brings_a_seat_back() {
     }
 }
 
-#[test]
-fn larger_plan_changes_fewer_dates_in_one_request() {
-    assert_eq!([0, 25_000, 190_000, 600_000].map(dates_per_request), [20, 20, 2, 1]);
-}
-
 #[tokio::test]
 async fn uploaded_plan_waits_while_the_server_works_on_too_many_others() {
     let (server, event) = Server::with_event().await;
@@ -344,15 +338,14 @@ async fn uploaded_plan_waits_while_the_server_works_on_too_many_others() {
 }
 
 #[tokio::test]
-async fn hall_with_many_dates_changes_in_two_requests_and_last_of_all() {
+async fn hall_with_many_dates_changes_in_one_request() {
     let (server, event) = Server::with_event().await;
     let dates = Vec::from_iter((10..30).map(|day| format!("2100-01-{day}T19:00:00Z")));
     http!(server, "organiser" POST "/events/{event}/dates" {"dates": dates, "publish": true} => success);
     server.until(&format!("/events/{event}/dates"), |it| it.texts("/dates/*/id").len() == 21).await;
 
     let hall = http!(server, anyone GET "/events/{event}").text_at("/venue/id").to_owned();
-    for (remaining, capacity) in [(1, 5), (0, 6)] {
-        http!(server, "organiser" PUT "/venues/{hall}/seat-map" with plan("AA", "1,4") => 200, .remaining == remaining);
-        http!(server, anyone GET "/venues/{hall}" => .capacity == capacity);
-    }
+    http!(server, "organiser" PUT "/venues/{hall}/seat-map" with plan("AA", "1,4") => 200, .remaining == 0);
+    http!(server, anyone GET "/venues/{hall}" => .capacity == 6);
+    assert!(server.cluster.events().await.unwrap().iter().all(|date| date.counts.total == 6));
 }

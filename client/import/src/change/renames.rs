@@ -3,6 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use serde::{Deserialize, Serialize};
+
 use crate::PlanErrors;
 
 /// Section, row and number of a seat. An area has only the first.
@@ -13,7 +15,8 @@ type Rule = (Vec<String>, Vec<String>);
 
 /// The labels that an edit has changed. All apply at once, so two can be swapped. A seat's new label goes before that of
 /// its row, and that before the one of its section.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+// Operations store it as JSON, so its fields keep their names.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 pub struct Renames {
     seats: Vec<Rule>,
     areas: Vec<Rule>,
