@@ -3,6 +3,7 @@
 //! The old places are returned while the new ones are searched, so that the two may overlap, and taken again if the
 //! exchange is refused. No other command comes between. The code handles these failures:
 //! - The new places are not available: nothing changes, and the refusal says why (P2).
+//! - Staff have reserved them for the booking: the terms of sale are not checked again (`sales/reservations.rs`).
 //! - The new places have another price: a surplus is refunded by the same command. A shortfall is paid at the desk, or
 //!   the exchange is refused.
 //! - Prices have changed since the sale: a new place of the same category and ticket type keeps the price that was paid.
@@ -26,22 +27,25 @@ use rowlock_proto::shard::hash64;
 use rowlock_types::ledger::RefundKind;
 use rowlock_types::money::{DirectSale, ExchangeOrder, Receipt};
 use rowlock_types::moves::MoveState;
+use rowlock_types::reservations::{Reservation, WantedPlaces};
 use rowlock_types::stored_texts::EXCHANGED_REASON;
 use rowlock_types::terms::{Discount, TaxLine, signed};
 use rowlock_types::{
-    Answer, AreaLine, BookingTerms, ChangeKind, MoneyChange, Refusal, SEATS_PER_HOLD_MAX, SYSTEM,
-    Tender, Ticket, duplicates, invalid,
+    Answer, AreaLine, BookingTerms, ChangeKind, EventState, MoneyChange, Refusal, Reply,
+    SEATS_PER_HOLD_MAX, SYSTEM, Tender, Ticket, duplicates, invalid,
 };
 
 use super::{Cause, NewRefund};
 use crate::events::context::Context;
 use crate::events::event::Event;
-use crate::request::{check_seller, fingerprint, refuse, reject};
+use crate::request::{check_seller, fingerprint, refuse, reject, require};
 use crate::sales::buyers::Step;
 use crate::sales::cart::{Buyer, Choice, When, cart_fingerprint};
+use crate::sales::terms::ticket_type::places_with_types;
 use crate::sales::terms::validate::ExistingBooking;
 use crate::seats::booking::{Booking, Place, Places};
 use crate::seats::ledger::Exchanged;
+use crate::seats::reserved::Gain;
 
 /// Limit of exchanges of one booking.
 const EXCHANGES_MAX: usize = 32;
@@ -62,6 +66,8 @@ struct Swap {
     holders: Vec<Option<UserId>>,
     /// Number of the first new place.
     next: u32,
+    /// True if the booking may take seats that other seasons keep.
+    may_share: bool,
 }
 
 impl Swap {
@@ -143,19 +149,20 @@ impl Context<'_> {
                 refuse(ErrorCode::IdempotencyKeyReused)
             };
         }
-        order.check()?;
-        let swap = self.check_swap(principal, booking, order)?;
-        let may_share = booking.season().is_some() && swap.terms.channel != 0;
-        let shared = if may_share { shared } else { &[] };
-        let places = swap.stays.places.saturating_add(order.take.count());
-        self.check_address_limits(booking, Step::Exchange(places))?;
-        self.serve_waitlist_first()?;
-        let going = self.event.begin_exchange(swap.seq, &swap.given);
-        let found = self
-            .find_new_places(&swap, order, shared)
-            .and_then(|choice| self.check_price(&swap, key, order, choice));
-        match found {
+        let (swap, going) = self.offer_places(principal, id, order)?;
+        let reservation = self.reservation_for(principal, id, &going, &order.take);
+        let choice = match reservation {
+            Some(reservation) => {
+                require(self.event.state != EventState::Cancelled, ErrorCode::SaleClosed)
+                    .and_then(|()| self.choose_reserved((id, reservation), &order.take, swap.terms))
+            }
+            None => self.find_new_places(&swap, order, shared),
+        };
+        match choice.and_then(|choice| self.check_price(&swap, key, order, choice)) {
             Ok(found) => {
+                if let Some(reservation) = reservation {
+                    self.free_reserved(id, reservation);
+                }
                 let done = Exchanged { key, fingerprint: print, refund: None };
                 let refund = self.complete_exchange(id, swap, going, found, done);
                 self.exchange_answer(id, refund)
@@ -165,6 +172,68 @@ impl Context<'_> {
                 Err(refusal)
             }
         }
+    }
+
+    /// Checks the exchange of a paid booking, or the amendment of an unpaid renewal, and reserves the places that it gains.
+    pub(crate) fn reserve_places(
+        &mut self,
+        principal: UserId,
+        id: BookingId,
+        reservation: Reservation,
+        wanted: &WantedPlaces,
+    ) -> Answer {
+        check_seller(principal)?;
+        if self.is_reserved_already(id, reservation)? {
+            return Ok(Reply::Done);
+        }
+        wanted.check()?;
+
+        let order = wanted.exchange();
+        let booking = self.event.find_booking(id)?;
+        let is_renewal = booking.season().is_some_and(|date| date.renewal);
+        let gain = if is_renewal && booking.state() != BookingState::Confirmed {
+            self.check_unsold(booking)?;
+            self.gain_of_amendment(id, &order.take)?
+        } else {
+            self.gain_of_exchange(principal, id, &order, &wanted.shared_channels)?
+        };
+        self.reserve(id, reservation, gain)
+    }
+
+    /// Runs all checks of an exchange, without making it.
+    fn gain_of_exchange(
+        &mut self,
+        principal: UserId,
+        id: BookingId,
+        order: &ExchangeOrder,
+        shared: &[String],
+    ) -> Result<Gain, Refusal> {
+        let (swap, going) = self.offer_places(principal, id, order)?;
+        let gain = self.find_new_places(&swap, order, shared).and_then(|choice| {
+            let new = places_with_types(&choice.seats, &choice.areas, &choice.types);
+            self.check_price(&swap, RequestKey(0), order, choice)?;
+            Ok(Gain::between(&going, &new))
+        });
+        self.event.cancel_exchange(swap.seq, &swap.given);
+        gain
+    }
+
+    /// Checks the booking, and frees the places that it gives up. The caller must finish or cancel the exchange.
+    fn offer_places(
+        &mut self,
+        principal: UserId,
+        id: BookingId,
+        order: &ExchangeOrder,
+    ) -> Result<(Swap, Places), Refusal> {
+        order.check()?;
+        let booking = self.event.owned_booking(principal, id)?;
+        let swap = self.check_swap(principal, booking, order)?;
+        let places = swap.stays.places.saturating_add(order.take.count());
+        self.check_address_limits(booking, Step::Exchange(places))?;
+
+        self.serve_waitlist_first()?;
+        let going = self.event.begin_exchange(swap.seq, &swap.given);
+        Ok((swap, going))
     }
 
     fn exchange_answer(&self, id: BookingId, refund: Option<u32>) -> Answer {
@@ -235,6 +304,7 @@ impl Context<'_> {
             given,
             holders,
             next,
+            may_share: booking.season().is_some() && channel != 0,
         })
     }
 
@@ -260,6 +330,7 @@ impl Context<'_> {
         shared: &[String],
     ) -> Result<Choice, Refusal> {
         let (user, under) = (swap.user, swap.terms);
+        let shared = if swap.may_share { shared } else { &[] };
         let buyer = Buyer::Owner { user, under, stays: swap.stays, when: swap.when };
         self.choose_with_shared_seats(buyer, &order.take, under, shared)
     }
