@@ -65,7 +65,7 @@ pub fn moved_from(booking: &Booking, ledger: &Ledger) -> Option<Link> {
             credited: if is_set_against { plan.value } else { plan.carried },
         });
     }
-    let sale = direct_sale(booking)?;
+    let sale = direct_sale(booking).filter(|_| !ledger.is_no_move)?;
     let order = stored_texts::origin_of_move(&sale.reference)
         .or(stored_texts::origin_of_move(&sale.reason))?;
     let is_undone = refunds(booking).any(|it| it.reference == stored_texts::MOVE_UNDONE_REFERENCE);

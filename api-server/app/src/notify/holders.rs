@@ -1,4 +1,4 @@
-//! The one email that a friend, or another holder of sent tickets, gets when staff refund or reseat several dates.
+//! The one email that a friend, or another holder of sent tickets, gets for a refund, new seats or new codes on several dates.
 //!
 //! A friend is another user for each ticket, so only addresses tell people apart. The feed's consumers skip the parts of
 //! such a change, since they can't know which dates will follow.
@@ -23,13 +23,15 @@ use crate::access::sold_by;
 use crate::app::App;
 use crate::auth::emails;
 
-/// A request has refunded or reseated one booking in this way.
+/// A request has changed one booking in this way.
 #[derive(Clone, Debug)]
 pub(crate) enum DateChange {
     /// It has decided the refund with this number.
     Refund(u32),
     /// It has exchanged places for these seats.
     NewSeats(Vec<u32>),
+    /// It has given new codes to the tickets of these places.
+    NewCodes(Vec<u32>),
 }
 
 impl DateChange {
@@ -45,6 +47,7 @@ impl DateChange {
                 )
                 .map(|place| place.number)
                 .collect(),
+            Self::NewCodes(places) => places.clone(),
         }
     }
 
@@ -63,6 +66,11 @@ impl DateChange {
             Self::NewSeats(_) => TicketChange::ExchangedForHolder {
                 index: hash64(&key.to_bytes()),
                 holder: person.user,
+            },
+            Self::NewCodes(_) => TicketChange::Renewed {
+                holder: person.user,
+                version: 0,
+                request: hash64(&key.to_bytes()),
             },
         }))
     }

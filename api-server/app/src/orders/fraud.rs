@@ -3,19 +3,23 @@
 use std::collections::BTreeMap;
 
 use api_base::problem::Problem;
-use api_domain::purchase::DateCommand;
+use api_domain::purchase::{DateCommand, part_key};
 use api_domain::status::RiskStatus;
 use api_domain::stored_texts;
+use futures_util::future::BoxFuture;
 use rowlock_client::risk::{RiskLimits, RiskPage};
-use rowlock_client::types::{Booking, BookingState, EventId};
-use rowlock_client::{Answered, Principal};
+use rowlock_client::types::{Booking, BookingId, BookingState, EventId, OrganisationId, RequestKey};
+use rowlock_client::{Answered, Error, Principal};
 use rowlock_proto::ErrorCode;
+use serde::{Deserialize, Serialize};
 
 use super::pending_changes::current_order;
+use super::remaining_dates;
 use crate::access::{self, Permission, purchases};
 use crate::app::{App, Call};
 use crate::money::payment::refunds::pay_owed;
 use crate::notify;
+use crate::operations::{self, Goal, Next, Origin, Run, Subject};
 use crate::purchase::apply_to_date;
 
 /// Risk records per read.
@@ -116,75 +120,166 @@ pub async fn review(
     let named = app.inventory.order(booking.id).await?;
     let named = Box::pin(current_order(call, named)).await?;
     let purchase = Box::pin(purchases::sold(app, named.value)).await?;
-    let others: Vec<_> = purchase
-        .holding_payment()
-        .filter(|order| order.id != booking.id && order.state.was_paid())
-        .collect();
-    // The named order goes last, so that it still awaits review after a crash.
-    for other in others {
+    let event = app.cached_event(booking.event).await?;
+
+    let mut others = Vec::new();
+    for other in Vec::from_iter(purchase.holding_payment()) {
         let is_waiting =
             other.extras.risk.as_ref().is_some_and(|it| RiskStatus::of(it) == RiskStatus::Waiting);
-        if !access::is_allowed_for_event(app, caller, Permission::Manage, other.event).await? {
-            continue;
-        }
-        let decided = async {
-            if !fine {
-                refund(call, other).await?;
-            }
-            // The verdict also marks the refund as a rejection.
-            if is_waiting || (!fine && other.extras.risk.is_some()) {
-                // A season ticket has one email.
-                judge(call, other, fine, other.ledger.season.is_none()).await?;
-            }
-            Ok::<_, Problem>(())
-        };
-        // A date that refuses, such as one whose tickets are used, must not stop the rest.
-        if let Err(problem) = Box::pin(decided).await
-            && problem.status().is_server_error()
+        let is_concerned = other.id != booking.id && other.state.was_paid() && (is_waiting || !fine);
+        if is_concerned
+            && access::is_allowed_for_event(app, caller, Permission::Manage, other.event).await?
         {
-            return Err(problem.after_side_effect());
+            others.push(other.id.0);
         }
     }
-    // P6: refund first, then record the verdict. If the server crashes in between, the order still
-    // awaits review and is reviewed again.
-    if !fine {
-        refund(call, &booking).await?;
-    }
-    judge(call, &booking, fine, true).await
+
+    let goal = ReviewOrder {
+        root: purchase.root().id.0,
+        organisation: event.spec.organisation.map(|id| id.0),
+        named: booking.id.0,
+        others,
+        is_fine: fine,
+    };
+    operations::perform(app, Origin::of(call), goal).await?;
+    app.inventory.booking(booking.id).await.map_err(|error| Problem::from(error).after_side_effect())
 }
 
-async fn refund(Call { app, caller, request }: &Call, booking: &Booking) -> Result<(), Problem> {
-    if booking.state == BookingState::Confirmed {
-        let reason = stored_texts::REJECTED_REASON.to_owned();
+/// A verdict on all dates of a payment, with its refunds and emails.
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct ReviewOrder {
+    root: u128,
+    organisation: Option<u128>,
+    named: u128,
+    /// The other bookings that the verdict applies to.
+    others: Vec<u128>,
+    is_fine: bool,
+}
+
+impl Goal for ReviewOrder {
+    const KIND: &'static str = "review-order";
+    type State = ();
+    type Outcome = ();
+
+    fn subject(&self) -> Subject {
+        BookingId(self.root).into()
+    }
+
+    fn organisation(&self) -> Option<OrganisationId> {
+        self.organisation.map(OrganisationId)
+    }
+
+    fn fingerprint(&self) -> u64 {
+        self.is_fine.into()
+    }
+
+    /// Buyers wait for the verdict to get their tickets.
+    fn waits_for_upgrade(&self) -> bool {
+        false
+    }
+
+    fn advance<'a>(
+        &'a self,
+        (): &'a mut (),
+        run: &'a Run,
+    ) -> BoxFuture<'a, Result<Next<()>, Problem>> {
+        Box::pin(self.carry_out(run))
+    }
+}
+
+impl ReviewOrder {
+    async fn carry_out(&self, run: &Run) -> Result<Next<()>, Problem> {
+        let named = BookingId(self.named);
+
+        // This is the decision: a named order whose tickets are used refuses the whole rejection.
+        if let Err(problem) = Box::pin(self.refund(run, named)).await {
+            return Next::refused_unless_outage(problem);
+        }
+
+        // Another date that refuses must not stop the rest.
+        for &other in &self.others {
+            let id = BookingId(other);
+            match Box::pin(self.refund(run, id)).await {
+                Ok(()) => Box::pin(self.judge(run, id)).await?,
+                Err(problem) if problem.status().is_server_error() => return Err(problem),
+                Err(_) => {}
+            }
+        }
+
+        // Before the upgrade is finalised, nothing finishes an interrupted review. The order then still awaits one.
+        Box::pin(self.judge(run, named)).await?;
+        Box::pin(self.announce(run)).await?;
+        Ok(Next::Finished(()))
+    }
+
+    /// The feed announces the refund of one date. Those of several are parts of the request, which sends one email for all.
+    fn key(&self, run: &Run, booking: BookingId) -> RequestKey {
+        if self.others.is_empty() { run.key } else { part_key(run.key, booking) }
+    }
+
+    async fn refund(&self, run: &Run, id: BookingId) -> Result<(), Problem> {
+        if self.is_fine {
+            return Ok(());
+        }
+        let app = &run.app;
+        let booking = app.inventory.booking(id).await?.value;
+        if booking.state != BookingState::Confirmed {
+            return Ok(());
+        }
+
         let command = DateCommand::RefundPlaces {
             places: Vec::new(),
             seats: Vec::new(),
-            reason,
+            reason: stored_texts::REJECTED_REASON.to_owned(),
             block: false,
         };
-        let refund =
-            apply_to_date(app, booking.id, command, Principal::seller(caller.user), request.key());
-        let decided = refund.await.map_err(|error| Problem::of_booking(error, booking))?;
-        let _work = app.running_payments.enter(booking.id);
-        // A refund that can't be paid now stays owed. The reconciler pays it later.
-        pay_owed(app, &decided.booking.value).await;
-    }
-    Ok(())
-}
+        let refund = apply_to_date(app, id, command, Principal::seller(run.by), self.key(run, id));
+        let decided = refund.await.map_err(|error| Problem::of_booking(error, &booking))?;
 
-async fn judge(
-    Call { app, caller, request }: &Call,
-    booking: &Booking,
-    fine: bool,
-    sends_tickets: bool,
-) -> Result<Answered<Booking>, Problem> {
-    let command = DateCommand::Judge { is_fine: fine };
-    let reviewed =
-        apply_to_date(app, booking.id, command, Principal::seller(caller.user), request.key())
-            .await;
-    let reviewed = reviewed.map_err(|error| Problem::of_booking(error, booking))?;
-    if fine && sends_tickets && booking.state == BookingState::Confirmed {
-        notify::send_approved_tickets(app, booking.id).await?;
+        // A refund that can't be paid now stays owed. The reconciler pays it later.
+        let _work = app.running_payments.enter(id);
+        Box::pin(pay_owed(app, &decided.booking.value)).await;
+        Ok(())
     }
-    Ok(reviewed.booking)
+
+    /// The verdict also marks the refund under its key as a rejection. A date that no rule has flagged refuses it.
+    async fn judge(&self, run: &Run, id: BookingId) -> Result<(), Problem> {
+        let command = DateCommand::Judge { is_fine: self.is_fine };
+        let seller = Principal::seller(run.by);
+        match apply_to_date(&run.app, id, command, seller, self.key(run, id)).await {
+            Ok(_) | Err(Error::Refused(_)) => Ok(()),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    async fn announce(&self, run: &Run) -> Result<(), Problem> {
+        let (app, named) = (&run.app, BookingId(self.named));
+        if !self.is_fine {
+            return match self.others.is_empty() {
+                true => Ok(()),
+                false => Box::pin(remaining_dates::announce_refund(run, named, false)).await,
+            };
+        }
+
+        let purchase = purchases::read(app, named).await?;
+        let approved = self.others.iter().filter_map(|&id| purchase.booking(BookingId(id)));
+
+        // The email of a season ticket's date covers all others.
+        let approved: Vec<_> = approved.filter(|order| order.ledger.season.is_none()).collect();
+        if approved.is_empty() {
+            return Ok(notify::send_approved_tickets(app, named).await?);
+        }
+
+        // The desk may have moved a date to another person, who gets an email of their own.
+        for order in approved {
+            if !purchase.buyers_bookings().any(|own| own.id == order.id) {
+                notify::send_approved_tickets(app, order.id).await?;
+            }
+        }
+        let first = purchase.buyers_dates().next().map(|order| order.id);
+        match first {
+            Some(date) => notify::purchases::send_tickets(app, date, run.key).await,
+            None => Ok(()),
+        }
+    }
 }

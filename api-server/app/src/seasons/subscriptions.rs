@@ -4,7 +4,7 @@
 //! purpose. They are then attributes of the root. What happens to single dates changes neither.
 //!
 //! The code handles these failures:
-//! - The server dies after the remaining dates have changed: the caller's repeat changes the subscription.
+//! - The server dies after the remaining dates have changed: their operation goes on, and changes the subscription.
 //! - A change is applied twice: the second finds none of the old seats, and changes nothing.
 //! - Two changes meet: each write requires the places that it has read, and is computed again if they differ.
 
@@ -34,6 +34,7 @@ use crate::access::purchases;
 use crate::app::{App, Call};
 use crate::caches::subscriber_tables::{Subscription, SubscriptionDoubt, SubscriptionStatus};
 use crate::layout::SeatLabel;
+use crate::operations::Run;
 use crate::places::SEATS_MAX;
 
 const WRITE_ATTEMPTS_MAX: usize = 3;
@@ -388,7 +389,7 @@ pub async fn set(
 /// Follows a refund or an exchange of all remaining dates. The seats are those of the named booking's plan. If `given` is
 /// empty, all places were given up.
 pub(crate) async fn follow_remaining_dates(
-    Call { app, caller, request }: &Call,
+    Run { app, by, request, .. }: &Run,
     purchase: &Purchase,
     given: &[u32],
     taken: &[u32],
@@ -400,7 +401,11 @@ pub(crate) async fn follow_remaining_dates(
         return Ok(());
     };
 
-    let season = Box::pin(Season::read(app, &record.season)).await?.value;
+    // A season that was deleted has no list for next year.
+    let season = match Box::pin(Season::read(app, &record.season)).await {
+        Err(problem) if problem.status().is_client_error() => return Ok(()),
+        found => found?.value,
+    };
     let labels = Box::pin(Labels::read(app, &season)).await?;
     let next = season.next();
     let same_seats = Box::pin(SameSeats::read(app, purchase)).await?;
@@ -427,7 +432,7 @@ pub(crate) async fn follow_remaining_dates(
             .only_if_unchanged(SUBSCRIPTION_SEATS, &stored)
             .only_if_unchanged(SUBSCRIPTION_AREAS, &stored);
         attempts += 1;
-        match Box::pin(app.set_attributes(root.id, patch, caller.user, request.step_key())).await {
+        match Box::pin(app.set_attributes(root.id, patch, *by, request.step_key())).await {
             Err(Error::Refused(_)) if attempts < WRITE_ATTEMPTS_MAX => {}
             written => return Ok(written?),
         }

@@ -1,26 +1,24 @@
 //! Decides refunds and exchanges of all dates that a buyer still has.
 //!
-//! The code handles these failures:
-//! - One date can't take the change: all are checked before the first command.
-//! - The server dies between two refunds: the repeat first learns which were made, and divides only the rest.
-//! - It dies between two exchanges: the repeat leaves out the dates that have the new seats.
+//! A booking keeps the key of each refund and exchange for good. A request's part in it has a [`part_key`], so a reading
+//! shows which dates the request has changed, and none is changed twice.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rowlock_client::Principal;
+use rowlock_client::ledger::Ledger;
 use rowlock_client::refunds::BookingRefund;
-use rowlock_client::types::{BookingId, Cart, EventId, ExchangeOrder, Tender};
+use rowlock_client::types::BookingState::Confirmed;
+use rowlock_client::types::{Booking, BookingId, Cart, EventId, ExchangeOrder, RequestKey, Tender};
 use rowlock_proto::currency::split;
-use rowlock_types::{PRICE_MAX, SEATS_PER_HOLD_MAX};
+use rowlock_types::ledger::AMOUNT_REFUNDS_MAX;
+use serde::{Deserialize, Serialize};
 
-use super::{Command, DateCommand, Purchase, PurchaseChange, Step};
-use crate::movements::{self, standing_chargebacks};
+use super::{Purchase, part_key};
+use crate::movements::{self, Decision, standing_chargebacks};
 use crate::order::Order;
+use crate::owner::StoredOrder;
 use crate::places::PlaceKind;
 use crate::ticket::Ticket;
-
-/// The largest amount that a command may name.
-const AMOUNT_MAX: u64 = PRICE_MAX * SEATS_PER_HOLD_MAX as u64;
 
 /// The dates of a purchase that a refund or an exchange concerns. Every caller has to choose, so there is no default.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,25 +40,43 @@ pub struct RemainingDate {
 }
 
 impl RemainingDate {
-    /// Returns the sales channel whose kept seats an exchange may take. By the cluster's rule, that is the booking's own.
-    pub fn channel_for_exchange(&self) -> Option<&str> {
-        let channel = self.order.extras.channel.as_str();
-        (!channel.is_empty()).then_some(channel)
-    }
-
     fn chosen_tickets(&self) -> impl Iterator<Item = Ticket<'_>> {
-        self.order.tickets().filter(|ticket| match (&self.seats, ticket.place.kind) {
+        self.order.tickets().filter(Ticket::is_issued).filter(|ticket| match (&self.seats, ticket.place.kind) {
             (None, _) => true,
             (Some(seats), PlaceKind::Seat(seat)) => seats.contains(&seat),
             (Some(_), PlaceKind::Area(_)) => false,
         })
     }
 
+    fn tickets_to_refund(&self, request: &BookingRefund) -> impl Iterator<Item = Ticket<'_>> {
+        let include_used = request.include_used;
+        self.chosen_tickets().filter(move |ticket| include_used || !ticket.is_used())
+    }
+
     /// True if `request` would refund a ticket other than those of `refunded_seats`, which the buyer may have got back.
     pub fn has_more_to_refund(&self, request: &BookingRefund, refunded_seats: &[u32]) -> bool {
-        self.chosen_tickets()
-            .filter(|ticket| request.include_used || !ticket.is_used())
+        self.tickets_to_refund(request)
             .any(|ticket| seat_of(&ticket).is_none_or(|seat| !refunded_seats.contains(&seat)))
+    }
+
+    /// Returns the command for this date's share of `request`; `None` if it has no ticket left to refund.
+    pub fn refund(&self, request: &BookingRefund, share: RefundShare) -> Option<BookingRefund> {
+        let mut refund = request.clone();
+        refund.seats.clear();
+        match share {
+            RefundShare::Amount(amount) => refund.amount = amount,
+            RefundShare::Tickets(_) => {
+                refund.places = self.tickets_to_refund(request).map(|it| it.place.number).collect();
+            }
+        }
+
+        // The cluster would take a command without places or an amount for one of all places.
+        (refund.amount > 0 || !refund.places.is_empty()).then_some(refund)
+    }
+
+    /// True if a ticket that the request names was used.
+    pub fn has_used_ticket(&self) -> bool {
+        self.chosen_tickets().any(|ticket| ticket.is_used())
     }
 
     fn check_undisputed(&self) -> Result<(), DateRefusal> {
@@ -71,16 +87,20 @@ impl RemainingDate {
     }
 }
 
+/// One date's share of a refund. Operations store it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+pub enum RefundShare {
+    /// The date had so many tickets to refund when the refund was decided.
+    Tickets(usize),
+    Amount(u64),
+}
+
 /// A remaining date, and the seats that it is to get.
 #[derive(Clone, Debug)]
 pub struct Reseating {
     pub date: RemainingDate,
     /// `None` if the date's plan lacks one of them.
     pub new_seats: Option<Vec<u32>>,
-    /// The new seats that are on sale, or kept for [`RemainingDate::channel_for_exchange`] or a shared channel.
-    pub free: BTreeSet<u32>,
-    /// Channels of other seasons, whose kept seats the date may take too.
-    pub shared_channels: Vec<String>,
     /// The price category of each old and new seat.
     pub categories: BTreeMap<u32, u32>,
 }
@@ -92,110 +112,114 @@ pub enum DateRefusal {
         limit: u64,
     },
     Disputed(EventId),
+    /// The booking has had as many refunds of an amount as it may.
+    RefundLimit(EventId),
     Void(EventId),
     SeatTaken(EventId),
     /// The old and the new places differ in number or category, so the price would change.
     Unequal(EventId),
 }
 
+/// Returns the refund that the request with `key` has made of one booking.
+pub fn refund_part<'a>(
+    booking: &'a Booking,
+    ledger: &'a Ledger,
+    key: RequestKey,
+) -> Option<Decision<'a>> {
+    let own_key = part_key(key, booking.id);
+    let (number, _) = (0..).zip(&ledger.refund_keys).find(|(_, known)| **known == own_key)?;
+    movements::decisions(booking, ledger).into_iter().find(|decision| decision.has_refund(number))
+}
+
+/// True if the request with `key` has exchanged places of a booking.
+pub fn has_exchange_part(booking: BookingId, ledger: &Ledger, key: RequestKey) -> bool {
+    ledger.exchange_keys.contains(&part_key(key, booking))
+}
+
 impl Purchase {
-    /// Finds the refunds that an earlier attempt of a request has made, without making any. The cluster answers a repeated
-    /// step with its first refund, whatever it asks for now, and refuses these amounts otherwise.
-    pub fn find_earlier_refunds(&self, reason: &str, by: Principal) -> PurchaseChange {
-        let impossible = impossible_refund(reason);
-        let steps = self
-            .bookings()
-            .filter(|order| movements::refunds(order).any(|refund| refund.reason == reason))
-            .map(|order| refund_step(order.id, by, impossible.clone()).optional());
-        PurchaseChange::in_parts(steps.collect())
+    /// Returns the refunds that the request with `key` has made.
+    pub fn refund_parts(&self, key: RequestKey) -> Vec<(&StoredOrder, Decision<'_>)> {
+        let with_part = |order| Some((order, part_of(order, key)?));
+        self.bookings().filter_map(with_part).collect()
     }
 
-    /// Refunds tickets or an amount. `earlier` has the amounts that [`Self::find_earlier_refunds`] has found.
-    pub fn refund_remaining(
+    /// Divides a refund among the dates that the request with `key` has not refunded yet.
+    pub fn divide_refund(
+        &self,
         dates: &[RemainingDate],
         request: &BookingRefund,
-        by: Principal,
-        earlier: &BTreeMap<BookingId, u64>,
-    ) -> Result<PurchaseChange, DateRefusal> {
-        let open: Vec<_> =
-            dates.iter().filter(|date| !earlier.contains_key(&date.order.id)).collect();
+        key: RequestKey,
+    ) -> Result<Vec<(BookingId, RefundShare)>, DateRefusal> {
+        let made = self.refund_parts(key);
+        let is_open = |date: &&RemainingDate| made.iter().all(|(it, _)| it.id != date.order.id);
+        let open: Vec<_> = dates.iter().filter(is_open).collect();
 
-        let steps = if request.amount == 0 {
-            open.iter().filter_map(|date| refund_tickets(date, request, by)).collect()
+        let shares = if request.amount == 0 {
+            let share_of = |date: &&RemainingDate| {
+                let count = date.tickets_to_refund(request).count();
+                (count > 0).then_some((date.order.id, RefundShare::Tickets(count)))
+            };
+            open.iter().filter_map(share_of).collect()
         } else {
-            let rest = request.amount.saturating_sub(earlier.values().sum());
-            refund_amount(&open, rest, request, by)?
+            let refunded = made.iter().map(|(_, refund)| refund.amount()).sum();
+            divide_amount(&open, request.amount.saturating_sub(refunded), request)?
         };
 
-        if steps.is_empty() && earlier.is_empty() {
+        if shares.is_empty() && made.is_empty() {
             return Err(DateRefusal::NoTickets);
         }
-        Ok(PurchaseChange::in_parts(steps))
+        Ok(shares)
     }
 
-    /// Exchanges seats on each date that has any of the old ones unused.
+    /// Returns an exchange for each date that has any of the old seats unused, and that the request with `key` has not
+    /// changed yet.
     pub fn reseat_remaining(
         dates: &[Reseating],
-        by: Principal,
-    ) -> Result<PurchaseChange, DateRefusal> {
+        key: RequestKey,
+    ) -> Result<Vec<(&Reseating, ExchangeOrder)>, DateRefusal> {
         // Tickets may have been moved onto a date that the buyer has already. Only one booking can get the seats.
-        let finished = dates.iter().filter(|reseating| reseating.is_finished());
+        let finished = dates.iter().filter(|reseating| {
+            let order = &reseating.date.order;
+            reseating.is_finished() || has_exchange_part(order.id, &order.ledger, key)
+        });
         let mut reseated: BTreeSet<_> =
             finished.map(|reseating| reseating.date.order.event).collect();
 
-        let mut steps = Vec::new();
+        let mut exchanges = Vec::new();
         for reseating in dates {
-            let order = &reseating.date.order;
-            let old: Vec<_> =
-                reseating.date.chosen_tickets().filter(|ticket| !ticket.is_used()).collect();
-            if !old.is_empty() && reseated.insert(order.event) {
-                let exchange = DateCommand::Exchange {
-                    event: order.event,
-                    order: Box::new(reseating.exchange_of(old)?),
-                    shared_channels: reseating.shared_channels.clone(),
-                };
-                steps.push(Step::new(order.id, by, Command::Date(exchange)));
+            if !reseating.old_tickets().is_empty() && reseated.insert(reseating.date.order.event) {
+                exchanges.push((reseating, reseating.exchange()?));
             }
         }
 
         if reseated.is_empty() {
             return Err(DateRefusal::NoTickets);
         }
-        Ok(PurchaseChange::in_parts(steps))
+        Ok(exchanges)
     }
 }
 
-/// Returns a refund of more than any booking has. It only tells whether its key was used.
-pub fn impossible_refund(reason: &str) -> BookingRefund {
-    let mut impossible = BookingRefund::default();
-    impossible.amount = AMOUNT_MAX;
-    reason.clone_into(&mut impossible.reason);
-    impossible
-}
-
-const fn refund_step(booking: BookingId, by: Principal, refund: BookingRefund) -> Step {
-    Step::new(booking, by, Command::Date(DateCommand::Refund(refund)))
-}
-
-fn refund_tickets(date: &RemainingDate, request: &BookingRefund, by: Principal) -> Option<Step> {
-    let tickets = date.chosen_tickets().filter(|ticket| request.include_used || !ticket.is_used());
-
-    let mut refund = request.clone();
-    refund.seats.clear();
-    refund.places = tickets.map(|ticket| ticket.place.number).collect();
-
-    // The cluster would take an empty list for all places.
-    (!refund.places.is_empty()).then(|| refund_step(date.order.id, by, refund))
+fn part_of(order: &StoredOrder, key: RequestKey) -> Option<Decision<'_>> {
+    refund_part(order, &order.ledger, key)
 }
 
 /// Divides an amount in proportion to what is left of each date's payment.
-fn refund_amount(
+fn divide_amount(
     dates: &[&RemainingDate],
     amount: u64,
     request: &BookingRefund,
-    by: Principal,
-) -> Result<Vec<Step>, DateRefusal> {
-    dates.iter().try_for_each(|date| date.check_undisputed())?;
+) -> Result<Vec<(BookingId, RefundShare)>, DateRefusal> {
+    if amount == 0 {
+        return Ok(Vec::new());
+    }
+
+    let dates: Vec<_> = dates.iter().filter(|date| date.order.state == Confirmed).collect();
+    for date in &dates {
+        date.check_undisputed()?;
+        if date.order.ledger.amount_refunds.len() >= AMOUNT_REFUNDS_MAX {
+            return Err(DateRefusal::RefundLimit(date.order.event));
+        }
+    }
 
     let left: Vec<u64> =
         dates.iter().map(|date| date.order.total + movements::return_fees(&date.order)).collect();
@@ -207,14 +231,8 @@ fn refund_amount(
     let is_cash = matches!(request.paid, Some((Tender::Cash, _)));
     let coin = dates.iter().filter(|_| is_cash).map(|date| date.cash_step).fold(1, u64::max);
 
-    // The cluster would take an amount of 0 for all places.
     let parts = dates.iter().zip(split_in_coins(amount, &left, coin)).filter(|&(_, part)| part > 0);
-    let steps = parts.map(|(date, part)| {
-        let mut refund = request.clone();
-        refund.amount = part;
-        refund_step(date.order.id, by, refund)
-    });
-    Ok(steps.collect())
+    Ok(parts.map(|(date, part)| (date.order.id, RefundShare::Amount(part))).collect())
 }
 
 /// The till rounds each date's refund, so the parts are whole coins as far as their limits allow.
@@ -233,7 +251,7 @@ fn split_in_coins(amount: u64, limits: &[u64], coin: u64) -> Vec<u64> {
 
 impl Reseating {
     /// True if the booking has all new seats, and no other place that was to be given up.
-    pub fn is_finished(&self) -> bool {
+    fn is_finished(&self) -> bool {
         let Some(new_seats) = &self.new_seats else { return false };
         let is_new =
             |ticket: &Ticket<'_>| seat_of(ticket).is_some_and(|seat| new_seats.contains(&seat));
@@ -242,18 +260,19 @@ impl Reseating {
             && self.date.chosen_tickets().all(|ticket| is_new(&ticket))
     }
 
-    fn exchange_of(&self, mut old: Vec<Ticket<'_>>) -> Result<ExchangeOrder, DateRefusal> {
+    fn old_tickets(&self) -> Vec<Ticket<'_>> {
+        self.date.chosen_tickets().filter(|ticket| !ticket.is_used()).collect()
+    }
+
+    /// Returns the exchange that gives the date its new seats at the old prices. The cluster checks that they are free.
+    pub fn exchange(&self) -> Result<ExchangeOrder, DateRefusal> {
         let event = self.date.order.event;
+        let mut old = self.old_tickets();
         self.date.check_undisputed()?;
         if old.iter().any(Ticket::is_void) {
             return Err(DateRefusal::Void(event));
         }
-
-        let can_be_taken = |seat: &u32| {
-            self.free.contains(seat) || old.iter().any(|ticket| seat_of(ticket) == Some(*seat))
-        };
-        let new_seats = self.new_seats.clone().filter(|seats| seats.iter().all(can_be_taken));
-        let seats = new_seats.ok_or(DateRefusal::SeatTaken(event))?;
+        let seats = self.new_seats.clone().ok_or(DateRefusal::SeatTaken(event))?;
 
         // A new seat keeps the price of an old one that has the same category and ticket type. A seat that is taken
         // again replaces itself, so that it keeps its type and its holder.

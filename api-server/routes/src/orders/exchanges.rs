@@ -19,7 +19,7 @@ use crate::places::areas::AreaRequest;
 use crate::places::best_available::BestAvailable;
 use crate::places::cart::parse_cart;
 use crate::places::dates::PurchaseDates;
-use crate::views::booking::{BookingView, booking_response, quote_response};
+use crate::views::booking::{BookingView, booking_response, dates_response, quote_response};
 
 endpoints! {
     exchange: OwnerOrSeller, Scope(BookingsWrite), KiB(512), Keyed;
@@ -97,7 +97,8 @@ impl NewExchange {
         (status = 409, description = "seat-taken, not-enough-seats, not-together, limit-exceeded, \
             exchange-dearer, exchange-limit-reached, booking-expired, booking-state-conflict, \
             booking-disputed, payment-in-progress, ticket-redeemed, ticket-void, ticket-passed-on, \
-            ticket-type-limit, ticket-type-expired, capacity-reached, not-returnable, return-too-late, sale-paused, sale-closed"),
+            ticket-type-limit, ticket-type-expired, capacity-reached, not-returnable, return-too-late, sale-paused, sale-closed; \
+            for the remaining dates upgrade-not-finalized"),
         (status = 422, description = "seat-unknown, seat-of-another-event, seat-repeated, no-seats, \
             area-unknown, place-unknown, ticket-type-unknown, too-many-seats, amount-mismatch, invalid, \
             idempotency-key-reused")))]
@@ -135,7 +136,10 @@ pub(crate) async fn exchange(
             return Box::pin(quote_response(&call.app, &call.caller, quoted)).await;
         }
         Dates::One => exchanges::exchange(&call, access, order, new.paid).await?,
-        Dates::Remaining => Box::pin(remaining_dates::reseat(&call, access, order)).await?,
+        Dates::Remaining => {
+            let changed = Box::pin(remaining_dates::reseat(&call, access, order)).await?;
+            return Box::pin(dates_response(&call.app, &call.caller, changed)).await;
+        }
     };
     booking_response(&call.app, &call.caller, done).await
 }

@@ -3,10 +3,12 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use rowlock_client::operations::OperationFilter;
+use rowlock_client::types::ShardId;
 use serde_json::json;
 
 use super::wording::{email, emails};
-use crate::harness::{Server, cash};
+use crate::harness::{Server, cash, until};
 use crate::mime::Part;
 use crate::orders::moves::hold;
 use crate::support::seasons::{Season, Subscriber};
@@ -120,19 +122,19 @@ async fn friend_gets_the_new_seats_of_all_remaining_dates_in_one_email() {
 }
 
 #[tokio::test]
-async fn friend_hears_of_a_refunded_date_although_the_refund_of_the_others_fails() {
+async fn friend_hears_once_of_all_dates_although_the_refund_is_interrupted() {
     let server = &Server::new();
     let (booking, _) = shared_season(server).await;
-    let commands_left = &server.cluster.faults.commands_left;
+    server.skip_feeds().await;
 
-    // The first command refunds the first date.
-    commands_left.store(1, Ordering::SeqCst);
-    let reply = http!(server, "organiser" POST "/bookings/{booking}/refund" {"dates": "remaining", "reason": "ill"});
-    commands_left.store(u64::MAX, Ordering::SeqCst);
-    assert!(reply.status.is_server_error(), "{}", reply.json);
+    // The third command refunds the first date.
+    server.stop_after(3);
+    http!(server, "organiser" POST "/bookings/{booking}/refund" {"dates": "remaining", "reason": "ill"} => 503);
+    server.recover().await;
 
-    assert_eq!(emails(server, BEN, "A ticket is no longer valid").await.len(), 1);
-    assert!(emails(server, CY, "A ticket is no longer valid").await.is_empty());
+    assert_eq!((emails_to(server, BEN).len(), emails_to(server, CY).len()), (1, 1));
+    let refunded = email(server, BEN, "Your tickets are no longer valid").await;
+    assert_eq!(refunded.text(TEXT).matches(", seat ").count(), 2);
 }
 
 #[tokio::test]
@@ -277,6 +279,28 @@ async fn cancelled_date_names_the_refund_that_the_whole_chargeback_leaves() {
 }
 
 #[tokio::test]
+async fn cancelled_date_names_no_amount_while_the_chargeback_of_other_dates_is_not_deducted() {
+    let server = &Server::new();
+    server.add_user("alice").await;
+    let season = Season::open(server).await;
+    let ticket = season.buy("alice", &[3]).await;
+    http!(server, "organiser" POST "/bookings/{ticket}/chargebacks"
+        {"reference": "case", "amount": 60, "reason": "fraud", "voidTickets": false} => 200);
+    server.send_emails().await;
+    let revision = server.cluster.revision().await;
+    season.cancel(2).await;
+
+    // The other dates can't give their parts of the chargeback.
+    server.cluster.faults.commands_left.store(0, Ordering::SeqCst);
+    server.send_emails_after(revision).await;
+    server.cluster.faults.commands_left.store(u64::MAX, Ordering::SeqCst);
+
+    let sent = emails_to(server, ALICE).into_iter().map(|email| Part::parse(&email));
+    let cancelled: Vec<_> = sent.filter(|it| it.header("Subject").starts_with("Cancelled")).collect();
+    check!(cancelled[0].text(TEXT) => has "Your order shows what you get back", lacks "You get $");
+}
+
+#[tokio::test]
 async fn move_to_another_buyer_tells_the_old_one_and_sends_the_tickets_to_the_new_one() {
     let server = &Server::new();
     let (old, new) = (hold(server, &[0]).await, hold(server, &[0]).await);
@@ -291,4 +315,41 @@ async fn move_to_another_buyer_tells_the_old_one_and_sends_the_tickets_to_the_ne
     let tickets = email(server, BEN, "Your tickets").await;
     assert_eq!(tickets.all(PDF).len(), 1);
     check!(tickets.text(TEXT) => lacks "Old order");
+}
+
+#[tokio::test]
+async fn exchange_for_fewer_seats_names_its_refund_in_the_one_email() {
+    let server = &Server::new();
+    let order = Order::new(server).await;
+    let seats = server.seats(&order.event).await;
+    server.skip_feeds().await;
+
+    http!(server, "organiser" POST ("{}/exchange", order.path()) {"seatIds": [seats[2]]} => 200);
+    Box::pin(server.recover()).await;
+
+    let sent = emails_to(server, ANN);
+    assert_eq!(sent.len(), 1);
+    check!(Part::parse(&sent[0]).text(TEXT) => has ["new tickets", "You get $160.00 back"]);
+}
+
+#[tokio::test]
+async fn renamed_row_of_a_hall_is_one_email_for_all_dates_of_a_season_ticket() {
+    let server = &Server::new();
+    let (booking, _) = shared_season(server).await;
+    let event = http!(server, "alice" GET "/bookings/{booking}").text_at("/eventId").to_owned();
+    let venue = server.cluster.event(event.parse().unwrap()).await.unwrap().value.spec.venue;
+    server.skip_feeds().await;
+
+    let plan = crate::events::plan_changes::plan("AA", "1,3");
+    http!(server, "organiser" PUT "/venues/{venue}/seat-map" with plan => success);
+    let open = OperationFilter::default();
+    until("the mailing", async || server.cluster.operations(ShardId(0), &open).await.unwrap().is_empty()).await;
+    Box::pin(server.recover()).await;
+
+    for (address, seats) in [(ALICE, 3), (BEN, 2), (CY, 1)] {
+        let all = emails_to(server, address).into_iter().map(|email| Part::parse(&email));
+        let renamed = Vec::from_iter(all.filter(|it| it.header("Subject").contains("new names")));
+        assert_eq!(renamed.len(), 1, "{address}");
+        assert!(renamed[0].text(TEXT).matches("row AA").count() >= seats, "{address}");
+    }
 }

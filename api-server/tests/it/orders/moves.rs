@@ -12,9 +12,11 @@ use rowlock_client::key::request_key;
 use rowlock_client::moves::{Handover, MovePlan};
 use rowlock_client::refunds::BookingRefund;
 use rowlock_client::types::BookingState;
+use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
+use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, cash, changed};
 use crate::payments::provider_webhooks::tell;
 use crate::psp::Psp;
@@ -196,7 +198,8 @@ async fn pages_and_door_name_the_new_date_and_no_refund() {
 
 #[tokio::test]
 async fn link_that_new_codes_ended_stays_ended_after_a_second_move() {
-    let (_psp, server, _) = sold().await;
+    // Only before version 5 can a program replace the code of one booking of a purchase.
+    let server = Server::of_cluster(&Cluster::at_version(ClusterVersion::V4), |_| {});
     let event = server.event().await;
     let seats = server.seats(&event).await;
     let old = guests::holds(&server, &event, &[&seats[0], &seats[1]], "bea@example.org", "").await;
@@ -206,6 +209,7 @@ async fn link_that_new_codes_ended_stays_ended_after_a_second_move() {
     browser.open(&format!("/orders/{}", old.token())).await;
     http!(browser, GET "/bookings/{old}" => has "href=\"/orders/");
     server.cluster.renew_first_code(&between.to_string()).await;
+    server.cluster.finalize().await;
     moved(&server, &between, true).await;
     http!(browser, GET "/bookings/{old}" => has "Moved to ", lacks "href=\"/orders/");
 }
@@ -323,11 +327,11 @@ async fn dispute_of_the_whole_charge_after_a_refunded_surplus_takes_the_rest() {
 }
 
 #[tokio::test]
-async fn chargeback_above_the_rest_of_a_payment_names_the_rest() {
+async fn chargeback_above_the_charge_names_the_charge() {
     let (_psp, server, old) = sold().await;
     for order in [&old, &carry(&server, &old, &[0], json!({})).await] {
-        http!(server, "organiser" POST "/bookings/{order}/chargebacks" {"reference": "c", "amount": 160, "reason": "r"}
-            => 422 "chargeback-too-much", .detail has "80.00 USD", .disputable == 80.0);
+        http!(server, "organiser" POST "/bookings/{order}/chargebacks" {"reference": "c", "amount": 161, "reason": "r"}
+            => 422 "chargeback-too-much", .detail has "160.00 USD", .disputable == 160.0);
     }
 }
 

@@ -3,8 +3,10 @@
 use std::sync::atomic::Ordering;
 
 use api_testing::mime::Part;
+use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
+use crate::cluster::Cluster;
 use crate::harness::{Server, cash, wait_for};
 use crate::pdf;
 use crate::support::seasons::{DAY_MS, Season, dates, in_days};
@@ -44,12 +46,15 @@ async fn refused_change_of_remaining_dates_changes_no_date() {
 
     let exchange = format!("/bookings/{ticket}/exchange");
     http!(server, "alice" POST exchange {"dates": "remaining", "seatIds": [seats[2]]} => 403);
-    http!(server, "organiser" POST exchange {"dates": "remaining", "seatIds": [seats[1]]} => 409 "seat-taken", .eventId == last);
     http!(server, "organiser" POST exchange {"dates": "remaining", "seatIds": [seats[3]]} => 409 "booking-state-conflict");
     http!(server, "organiser" POST exchange {"dates": "remaining", "seatIds": [seats[0], seats[2]]} => 409 "booking-state-conflict");
     http!(server, "organiser" POST exchange {"dates": "remaining", "seatIds": [seats[2]], "paid": cash(1)} => 422);
 
     assert_eq!(server.cluster.changed_since(&before).await, []);
+
+    // This one has reserved the seat on the earlier dates.
+    http!(server, "organiser" POST exchange {"dates": "remaining", "seatIds": [seats[1]]} => 409 "seat-taken", .eventId == last);
+    assert_eq!(season.states().await[..2], ["SAAAA"; 2]);
 }
 
 /// Keeps one seat of each event for a channel, whose access code is its name.
@@ -190,15 +195,15 @@ async fn p4_goodwill_is_paid_once_although_a_date_begins_before_the_repeat() {
         http!(server, "alice" GET "/bookings/{date}/receipts" => 200);
     }
 
-    // Three commands look for earlier parts, and the fourth refunds the first date.
-    server.cluster.faults.commands_left.store(4, Ordering::SeqCst);
+    // Two commands store the operation and its decision, and the third refunds the first date.
+    server.cluster.faults.commands_left.store(3, Ordering::SeqCst);
     http!(server, "organiser" POST "/bookings/{ticket}/refund" key "second" with goodwill.clone() => .code == "unknown-outcome");
     server.cluster.faults.commands_left.store(u64::MAX, Ordering::SeqCst);
     server.cluster.advance(DAY_MS / 2);
     server.venue().await;
     http!(server, "organiser" POST "/bookings/{ticket}/refund" key "second" with goodwill.clone() => 200);
 
-    // After a day, only the bookings remember the key.
+    // After a day, the journal has forgotten the request.
     server.cluster.advance(2 * DAY_MS);
     server.venue().await;
     http!(server, "organiser" POST "/bookings/{ticket}/refund" key "second" with goodwill => 200);
@@ -356,13 +361,13 @@ async fn statement_names_the_season_each_receipt_and_the_sums() {
 
 #[tokio::test]
 async fn staff_see_that_a_purchase_is_divided_and_mend_it_by_correcting_the_wrong_date() {
-    let server = &Server::new();
+    let server = &Server::of_cluster(&Cluster::at_version(ClusterVersion::V4), |_| {});
     let season = Season::open(server).await;
     let seats = server.seats(&season.events[0]).await;
     let held = http!(server, "organiser" POST ("/seasons/{}/desk-bookings", season.id) {"seatIds": [seats[0]], "buyer": {"email": "typo@example.org"}} => 201);
     http!(server, "organiser" POST "/bookings/{held}/confirm-direct" with cash(100) => 200);
 
-    // A program can change one booking through the client.
+    // Before version 5, a program can change one booking through the client.
     let right =
         rowlock_client::types::Buyer { email: "ann@example.org".to_owned(), ..Default::default() };
     server
@@ -370,6 +375,7 @@ async fn staff_see_that_a_purchase_is_divided_and_mend_it_by_correcting_the_wron
         .set_buyer(held.id().parse().unwrap(), Some(right), rowlock_client::CLUSTER)
         .await
         .unwrap();
+    server.cluster.finalize().await;
     http!(server, "organiser" GET "/bookings/{held}/purchase" => .divided == true, .bookings[2].sameBuyer == false);
 
     http!(server, "organiser" PUT ("/bookings/{}/buyer", held.text_at("/dates/1/bookingId")) {"email": "ann@example.org"} => 200);

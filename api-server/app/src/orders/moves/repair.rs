@@ -9,6 +9,7 @@
 //! - A restore lost the new order's half: the carried money is refunded.
 //! - A restore divided an order for several dates: the share of a lost part is refunded. A part whose lead has lost the
 //!   sale is left to an operator.
+//! - A restore kept a change of the buyer or the codes on only some dates: the others follow it.
 //! - The server dies: a shard is marked as checked only at its end.
 
 use std::collections::BTreeSet;
@@ -130,6 +131,7 @@ async fn check_event(app: &App, event: EventId) -> Result<(), Error> {
             let purchase = purchases::of(app, order).await?;
             warn_of_missing_return(&purchase);
             Box::pin(correct_owners(app, &purchase)).await?;
+            Box::pin(crate::orders::pending_changes::repair_if_divided(app, &purchase)).await?;
         }
     }
     Ok(())

@@ -16,7 +16,6 @@ use crate::money::payment::refunds::{
     cut_desk_refunds, pay_out, pay_out_unlinked, require_undisputed,
 };
 use crate::money::receipts;
-use crate::orders::late_repeats::has_refund_under;
 use crate::orders::pending_changes::current_order;
 use crate::purchase::apply_to_date;
 
@@ -33,6 +32,8 @@ pub async fn refund(
     let (found, is_staff) = access.resolve(needs_staff)?;
     let found = Box::pin(current_order(call, found)).await?;
     let is_linked = has_links(&found.value.booking, &found.value.ledger);
+    let is_repeat =
+        app.was_applied(request.key()) || found.value.ledger.refund_keys.contains(&request.key());
     let found = found.map(|order| order.booking);
     after_restore::check_booking(app, &found).await;
     let booking = &found.value;
@@ -40,18 +41,13 @@ pub async fn refund(
         let detail = "only organisers can set block, amount, includeUsed and tender";
         return Err(Problem::new(ErrorCode::NotAllowed, detail));
     }
-    if order.amount != 0 && !app.was_applied(request.key()) {
+    if order.amount != 0 && !is_repeat {
         // The receipt of the sale lists the price as it was before.
         receipts::store_due(app, found.value.id).await?;
     }
-    if order.paid.is_some() && is_linked && !app.was_applied(request.key()) {
-        // A chargeback that came after the refund must not refuse its repeat.
-        let undisputed = require_undisputed(&purchases::read(app, booking.id).await?, booking.id);
-        if undisputed.is_err()
-            && !Box::pin(has_refund_under(call, booking.id, request.key())).await?
-        {
-            undisputed?;
-        }
+    // A chargeback that came after the refund must not refuse its repeat.
+    if order.paid.is_some() && is_linked && !is_repeat {
+        require_undisputed(&purchases::read(app, booking.id).await?, booking.id)?;
     }
 
     let command = if has_options {

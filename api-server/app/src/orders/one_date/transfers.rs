@@ -126,7 +126,7 @@ async fn is_repeat(call: &Call, named: &NamedTicket, key: RequestKey) -> bool {
 }
 
 /// Tells whether this request has changed the ticket before; `None` if that is no longer known.
-pub(crate) async fn was_sent_by(
+async fn was_sent_by(
     Call { app, request, .. }: &Call,
     ticket: TicketId,
     at: Position,
@@ -249,14 +249,8 @@ pub async fn take_back(call: &Call, named: &NamedTicket) -> Result<(), Problem> 
         return Ok(());
     }
     let friend = friend_of(&call.app, named).await?.ok_or_else(Problem::ticket_not_found)?;
-    let event = call.app.cached_event(ticket.booking.event).await?;
-    friends::take_back(call, ticket, &friend).await?;
-    if let Some(address) = friend.address {
-        let by_staff = named.holding.order.owner.is_organiser();
-        let sent = emails::send_taken_back(&call.app, address, &event, by_staff).await;
-        sent.map_err(Problem::after_side_effect)?;
-    }
-    Ok(())
+    let by_staff = named.holding.order.owner.is_organiser();
+    Box::pin(friends::take_back(call, ticket, friend, by_staff)).await
 }
 
 /// Returns the friend without an account to whom the caller has sent a ticket, if it is still there.
