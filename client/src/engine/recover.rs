@@ -8,7 +8,6 @@ use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::time::{Duration, SystemTime};
 
 use futures_util::StreamExt as _;
-use futures_util::future::join_all;
 use rowlock_proto::saga::ResumeReason;
 
 use super::checkout::{Checkout, Goal, LateCharges};
@@ -19,8 +18,8 @@ use super::identity::Customer;
 use super::order::Order;
 use super::pay::Paid;
 use super::provider::{Provider, check_name};
-use crate::model::types::{self, BookingId, BookingState, EventState, ShardId};
-use crate::transport::calls::PAGE_ITEMS;
+use crate::model::types::{BookingId, BookingState, EventId, ShardId};
+use crate::sales::money::UnfinishedMoney;
 
 /// Orders that are worked on at once, so that one slow call of the provider does not hold up the rest.
 const CONCURRENT_ORDERS_MAX: usize = 8;
@@ -117,7 +116,7 @@ impl Engine {
     /// | a late charge whose refund is not paid yet | the refund is looked up, and repeated if it has failed |
     /// | another provider's | left alone |
     ///
-    /// It reads all orders of each event that has holds or owes money.
+    /// It asks each shard for its events with an open payment or an owed refund, and reads the orders of those alone.
     ///
     /// ```no_run
     /// # use rowlock_client::engine::*;
@@ -176,13 +175,12 @@ impl Engine {
     ) -> Result<(), Error> {
         let mut after = None;
         loop {
-            let page = self.read(|| self.client.events_of(shard, after, PAGE_ITEMS)).await?.value;
+            let money = UnfinishedMoney::Any;
+            let list = || self.client.events_with_unfinished_money(shard, money, None, after);
+            let page = self.read(list).await?.value;
 
-            let asked: Vec<_> = page.items.iter().map(|event| self.may_have_work(event)).collect();
-            for (event, has_work) in page.items.iter().zip(join_all(asked).await) {
-                if has_work? {
-                    self.recover_event(event, provider, outcomes).await?;
-                }
+            for event in &page.items {
+                self.recover_event(event.id, provider, outcomes).await?;
             }
 
             after = page.items.last().map(|event| event.id);
@@ -192,24 +190,13 @@ impl Engine {
         }
     }
 
-    async fn may_have_work(&self, event: &types::Event) -> Result<bool, Error> {
-        if event.state == EventState::Draft || event.life.archived_ms != 0 {
-            return Ok(false);
-        }
-        if event.counts.held > 0 || event.areas.iter().any(|area| area.held > 0) {
-            return Ok(true);
-        }
-
-        Ok(self.read(|| self.client.event_money(event.id)).await?.value.owed > 0)
-    }
-
     async fn recover_event(
         &self,
-        event: &types::Event,
+        event: EventId,
         provider: &impl Provider,
         outcomes: &mut Outcomes,
     ) -> Result<(), Error> {
-        let event = self.event(event.id).await?;
+        let event = self.event(event).await?;
         let mut after = None;
 
         loop {

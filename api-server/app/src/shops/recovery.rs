@@ -1,15 +1,17 @@
 //! Finds the payments and refunds that a shop has to finish, such as after a crash.
 //!
-//! Every read is linearizable, so a walk through all pages finds whatever stays open from its start to its end.
+//! Each shard lists its events with unfinished money, so only their orders are read. Every read is linearizable, so a
+//! walk through all pages finds whatever stays open from its start to its end.
 
 use std::fmt;
 use std::str::FromStr;
 
-use api_base::place_counts::count_places;
 use api_base::problem::Problem;
+use futures_util::future::try_join_all;
 use rowlock_client::checkout::{LateCharge, LateCharges};
 use rowlock_client::engine::Order;
-use rowlock_client::types::{BookingId, EventId, ShardId};
+use rowlock_client::money::UnfinishedMoney;
+use rowlock_client::types::{BookingId, EventId, OrganisationId, Page, ShardId};
 
 use super::payments::{CustomerOrder, is_open, problem_of};
 use crate::access::shop::{Shop, is_paid_here, order_facts, provider_name};
@@ -28,13 +30,13 @@ pub enum Filter {
 }
 
 impl Filter {
-    /// Reads an event's counts, which spares most events the reading of their orders.
-    async fn may_match(self, app: &App, event: EventId) -> Result<bool, Problem> {
-        Ok(match self {
-            Self::Attempts => true,
-            Self::OpenAttempts => count_places(&app.inventory.event(event).await?.value).held > 0,
-            Self::OwedRefunds => app.inventory.event_money(event).await?.value.owed > 0,
-        })
+    /// Returns the money that an event must have for any of its orders to match.
+    const fn money(self) -> Option<UnfinishedMoney> {
+        match self {
+            Self::Attempts => None,
+            Self::OpenAttempts => Some(UnfinishedMoney::OpenAttempts),
+            Self::OwedRefunds => Some(UnfinishedMoney::OwedRefunds),
+        }
     }
 
     fn matches(self, order: &Order) -> bool {
@@ -77,17 +79,56 @@ impl FromStr for Cursor {
     }
 }
 
-/// Returns the ids of all the shop's events, in order.
-pub async fn events_of(app: &App, shop: Shop) -> Result<Vec<EventId>, Problem> {
-    let mut events = Vec::new();
-    for shard in (0..app.inventory.shard_count()).map(ShardId) {
-        let found =
-            Box::pin(treasury::events::of_organisation(app, shard, Some(shop.organisation)))
-                .await?;
-        events.extend(found.into_iter().map(|it| it.id));
-    }
+/// Returns the ids of the shop's events whose orders may match `filter`, in order.
+pub async fn events_of(app: &App, shop: Shop, filter: Filter) -> Result<Vec<EventId>, Problem> {
+    let owner = Some(shop.organisation);
+    let mut events = match filter.money() {
+        Some(money) => {
+            let shards = (0..app.inventory.shard_count()).map(ShardId);
+            let lists = Vec::from_iter(shards.map(|shard| events_with(app, shard, money, owner)));
+            try_join_all(lists).await?.concat()
+        }
+        None => {
+            let all = Box::pin(treasury::events::of_all_shards(app, owner)).await?;
+            all.into_iter().map(|event| event.id).collect()
+        }
+    };
+
     events.sort_unstable();
     Ok(events)
+}
+
+/// Returns false if no order of the event matches `filter`, which spares reading them.
+pub async fn may_match(app: &App, event: EventId, filter: Filter) -> Result<bool, Problem> {
+    let Some(money) = filter.money() else { return Ok(true) };
+
+    let owner = app.cached_event(event).await?.spec.organisation;
+    let shard = app.inventory.shard_of(event.slot());
+    Ok(events_with(app, shard, money, owner).await?.contains(&event))
+}
+
+/// Returns a shard's events of `owner` that have this money.
+async fn events_with(
+    app: &App,
+    shard: ShardId,
+    money: UnfinishedMoney,
+    owner: Option<OrganisationId>,
+) -> Result<Vec<EventId>, Problem> {
+    let mut events = Vec::new();
+    let mut after = None;
+    loop {
+        let page = app.inventory.events_with_unfinished_money(shard, money, owner, after).await?;
+        let Page { items, more } = page.value;
+
+        // A node of 0.3.0 ignores the filter, and a shop must never see the orders of another.
+        let own = items.iter().filter(|event| event.spec.organisation == owner);
+        events.extend(own.map(|event| event.id));
+
+        after = items.last().map(|event| event.id);
+        if !more || after.is_none() {
+            return Ok(events);
+        }
+    }
 }
 
 /// Returns up to `limit` orders of the sorted `events`. A page may be empty although more follow.
@@ -101,9 +142,6 @@ pub async fn page(
     let events = &events[from.map_or(0, |from| events.partition_point(|it| *it < from.event))..];
     let (mut found, mut pages) = (Vec::new(), 0);
     for &id in events.iter().take(EVENTS_MAX) {
-        if !filter.may_match(app, id).await? {
-            continue;
-        }
         let event = Box::pin(app.engine.event(id)).await.map_err(problem_of)?;
         let mut cursor =
             from.filter(|it| it.event == id).unwrap_or(Cursor { event: id, after: None });

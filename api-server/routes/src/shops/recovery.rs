@@ -67,8 +67,16 @@ async fn read_page(
     Ok((found, next.map(|it| it.to_string())))
 }
 
-async fn attempts(app: &App, events: &[EventId], query: &Query) -> Result<Response, Problem> {
-    let filter = if query.flag("open")? { Filter::OpenAttempts } else { Filter::Attempts };
+fn attempts_filter(query: &Query) -> Result<Filter, Problem> {
+    Ok(if query.flag("open")? { Filter::OpenAttempts } else { Filter::Attempts })
+}
+
+async fn attempts(
+    app: &App,
+    events: &[EventId],
+    filter: Filter,
+    query: &Query,
+) -> Result<Response, Problem> {
     let (found, next_cursor) = read_page(app, events, filter, query).await?;
     let attempts = found.iter().map(|it| Attempt::of(&it.order, &it.facts)).collect();
     Ok(reply::json(StatusCode::OK, &Attempts { attempts, next_cursor }))
@@ -85,7 +93,9 @@ pub(crate) async fn of_event(
     event: EventId,
     query: Query,
 ) -> Result<Response, Problem> {
-    attempts(&call.app, &[event], &query).await
+    let filter = attempts_filter(&query)?;
+    let may_match = Box::pin(recovery::may_match(&call.app, event, filter)).await?;
+    attempts(&call.app, may_match.then_some(event).as_slice(), filter, &query).await
 }
 
 /// List your shop's payment attempts for all events.
@@ -100,7 +110,9 @@ pub(crate) async fn of_organisation(
     shop: Shop,
     query: Query,
 ) -> Result<Response, Problem> {
-    attempts(&call.app, &recovery::events_of(&call.app, shop).await?, &query).await
+    let filter = attempts_filter(&query)?;
+    let events = recovery::events_of(&call.app, shop, filter).await?;
+    attempts(&call.app, &events, filter, &query).await
 }
 
 /// List the refunds that your shop has to pay.
@@ -115,7 +127,7 @@ pub(crate) async fn owed_refunds(
     shop: Shop,
     query: Query,
 ) -> Result<Response, Problem> {
-    let events = recovery::events_of(&call.app, shop).await?;
+    let events = recovery::events_of(&call.app, shop, Filter::OwedRefunds).await?;
     let (found, next_cursor) = read_page(&call.app, &events, Filter::OwedRefunds, &query).await?;
     let refunds = found.iter().flat_map(|it| OwedRefund::all(&it.order, &it.facts)).collect();
     Ok(reply::json(StatusCode::OK, &OwedRefunds { refunds, next_cursor }))

@@ -49,7 +49,7 @@ pub struct Backlog {
     pub(super) refund_share: RefundShare,
     /// Events to scan, since they have bookings that this server has not seen in the feed.
     pub(super) events: VecDeque<EventId>,
-    /// Shards whose events still have to be checked, each with the last event checked so far.
+    /// Shards whose events with unfinished money still have to be listed, each with the last one so far.
     pub(super) shards: BTreeMap<ShardId, Option<EventId>>,
     /// Shards whose events were all listed since this server began to reconcile them.
     pub(super) listed: BTreeSet<ShardId>,

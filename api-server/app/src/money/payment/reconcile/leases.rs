@@ -114,17 +114,9 @@ struct Follower {
 
 impl Job for Follower {
     fn set_duty(&self, shard: ShardId, duty: Duty) {
-        if duty == Duty::Off {
-            return;
+        if duty != Duty::Off {
+            self.reconciler.schedule_shard_scan(shard);
         }
-
-        // The index knows most events with open payments at once, whereas the shard's scan may take minutes.
-        for event in self.app.index.events_with_holds() {
-            if self.app.inventory.shard_of(event.slot()) == shard {
-                self.reconciler.schedule_event_scan(event);
-            }
-        }
-        self.reconciler.schedule_shard_scan(shard);
     }
 
     fn observe(&self, changes: &[Change]) {
@@ -148,9 +140,6 @@ impl Job for Leased {
         // The duty comes first, because a round drops the scans of shards that this server does not have.
         self.0.app.reconciled_shards.set(shard, duty);
         self.0.set_duty(shard, duty);
-        if duty != Duty::Off {
-            self.0.app.change_backlog.schedule_scan(shard);
-        }
     }
 
     fn observe(&self, changes: &[Change]) {

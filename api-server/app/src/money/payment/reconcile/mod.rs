@@ -226,3 +226,19 @@ async fn await_turn(app: &App, work: Option<Work>, until: Instant) -> Option<Tur
 pub async fn run_round_ahead(reconciler: &Reconciler, app: &App, ahead: Duration) {
     reconciler.round(app, Instant::now() + ahead).await;
 }
+
+/// Scans all shards as a new holder of their leases does, and checks what it finds as if `ahead` had passed. For tests.
+#[doc(hidden)]
+pub async fn reconcile_all(app: &App, ahead: Duration) {
+    let reconciler = Reconciler::default();
+    for shard in (0..app.inventory.shard_count()).map(ShardId) {
+        reconciler.schedule_shard_scan(shard);
+    }
+
+    loop {
+        let is_more_due = Box::pin(reconciler.round(app, Instant::now() + ahead)).await;
+        if !is_more_due && !reconciler.is_scanning() {
+            return;
+        }
+    }
+}

@@ -1,13 +1,14 @@
 //! Finds the payments and refunds that the feed has not shown to this server: those from before its lease, or from a gap.
-//! Each round reads one page of each shard's events, the bookings of a few events, and the ages of their open payments.
+//! Each shard lists its events with unfinished money. A round reads one page of that list, the bookings of a few events, and
+//! the ages of their open payments.
 
 use std::collections::BTreeMap;
 
-use api_base::place_counts::count_places;
-use futures_util::future::{join_all, try_join_all};
+use futures_util::future::join_all;
 use rowlock_client::Error;
+use rowlock_client::money::UnfinishedMoney;
 use rowlock_client::types::{
-    BookingId, BookingState, Change, ChangeKind, Event, EventId, EventState, MoneyChange, ShardId,
+    BookingId, BookingState, Change, ChangeKind, EventId, MoneyChange, ShardId,
 };
 use rowlock_proto::ErrorCode;
 
@@ -19,8 +20,6 @@ use crate::money::payment::refunds;
 /// Limit of events whose bookings are read in one round.
 const EVENTS_MAX: usize = 20;
 const PAGE_BOOKINGS: u32 = 500;
-/// Number of a shard's events that are checked in one round.
-const PAGE_EVENTS: u32 = 200;
 
 const PAYMENTS: WorkKind = WorkKind { begun_by: payment_begun_by, wait_max: STALE_AFTER };
 
@@ -69,7 +68,7 @@ impl Reconciler {
         let mut found = Vec::new();
         for _ in 0..EVENTS_MAX {
             let Some(event) = self.lock_backlog().events.pop_front() else { break };
-            // The search index may list an event that a restore has lost. Its scan must end too.
+            // A restore may have lost the event since it was listed. Its scan must end too.
             if let Err(error) = self.scan_event(app, event, &mut found).await
                 && error.code() != Some(ErrorCode::EventNotFound)
             {
@@ -98,22 +97,19 @@ impl Reconciler {
         join_all(Vec::from_iter(reads)).await;
     }
 
-    /// Checks one page of a shard's events for open payments. Returns the page's last event id if more pages follow.
+    /// Schedules the scans of one page of a shard's events with unfinished money. Returns the page's last event id if
+    /// more pages follow.
     async fn scan_shard_page(
         &self,
         app: &App,
         shard: ShardId,
         after: Option<EventId>,
     ) -> Result<Option<EventId>, Error> {
-        let page = app.inventory.events_of(shard, after, PAGE_EVENTS).await?.value;
+        let page =
+            app.inventory.events_with_unfinished_money(shard, UnfinishedMoney::Any, None, after);
+        let page = page.await?.value;
 
-        let mut asked = Vec::with_capacity(page.items.len());
         for event in &page.items {
-            asked.push(has_open_payments(app, event));
-        }
-        let open = try_join_all(asked).await?;
-
-        for (event, _) in page.items.iter().zip(open).filter(|(_, is_open)| *is_open) {
             self.schedule_event_scan(event.id);
         }
         Ok(page.items.last().filter(|_| page.more).map(|last| last.id))
@@ -151,22 +147,6 @@ impl Reconciler {
                 Some(_) | None => return Ok(()),
             }
         }
-    }
-}
-
-/// Returns true if an event may have bookings in payment, or owes money.
-async fn has_open_payments(app: &App, event: &Event) -> Result<bool, Error> {
-    if event.state == EventState::Draft || event.life.archived_ms != 0 {
-        return Ok(false);
-    }
-    if count_places(event).held > 0 {
-        return Ok(true);
-    }
-
-    match app.inventory.event_money(event.id).await {
-        Ok(money) => Ok(money.value.owed > 0),
-        Err(Error::Refused(_)) => Ok(false),
-        Err(error) => Err(error),
     }
 }
 
