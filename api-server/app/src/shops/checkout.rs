@@ -3,19 +3,17 @@
 //! The server keeps nothing between two requests: the saga's progress travels with the answer, and comes back with the
 //! provider's result. It is not signed, since a forged one allows nothing beyond the steps in [`super::payments`].
 //!
-//! The code handles these failures:
-//! - An answer is lost, or another server gets the next request: the same result can be given to the same state again.
-//! - A chargeback of another date cuts or withholds a refund: the shop is asked only for what it may pay.
+//! If an answer is lost, or another server gets the next request, the same result can be given to the same state again.
 
 use api_base::problem::Problem;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use rowlock_client::checkout::{Call, CallResult, Checkout, Goal, LateCharges, Next, Progress};
 use rowlock_client::combined::OrderShare;
-use rowlock_client::engine::{Error, Order, Paid, Refund};
+use rowlock_client::engine::{Error, Order, Paid};
 use rowlock_proto::ErrorCode;
 
-use super::payments::{CustomerOrder, foreign_payment, problem_of, read_order, resume_reason};
+use super::payments::{CustomerOrder, foreign_payment, problem_of, resume_reason};
 use crate::access::find;
 use crate::access::shop::{PROVIDER_PREFIX, ShopOrder, order_facts};
 use crate::app::App;
@@ -93,14 +91,6 @@ pub async fn advance(
                 result = Some(CallResult::Unsupported);
                 continue;
             }
-            Next::Call(Call::Refund(refund)) => {
-                let is_payable = Box::pin(is_payable(app, &refund, &facts)).await;
-                if !is_payable.map_err(Problem::after_side_effect)? {
-                    result = Some(CallResult::Failed);
-                    continue;
-                }
-                Call::Refund(refund)
-            }
             Next::Call(call) => call,
             Next::Done(paid) => break Outcome::of(*paid),
             Next::Unfinished => break Outcome::Unfinished,
@@ -150,18 +140,6 @@ async fn goal_of(
         Purpose::RecoverLate { payment } => Goal::RecoverLate(payment),
         Purpose::Refund => Goal::Refund,
     })
-}
-
-/// Returns false if a chargeback of another date withholds the refund, or has lowered it since the saga planned it. The
-/// next checkout then plans it again.
-async fn is_payable(app: &App, refund: &Refund, facts: &ShopOrder) -> Result<bool, Problem> {
-    let owed = |order: &Order| order.payable.iter().find(|owed| owed.key == refund.key).cloned();
-
-    let order = read_order(app, refund.order).await?;
-    let planned = owed(&order);
-    let checked = CustomerOrder::new(app, order, facts.clone()).await?;
-    Ok(planned.as_ref().is_some_and(|owed| owed.amount >= refund.amount)
-        && owed(&checked.order) == planned)
 }
 
 async fn end(app: &App, outcome: Outcome, order: Order, facts: ShopOrder) -> Result<End, Problem> {

@@ -237,7 +237,7 @@ pub(super) fn problem_of(error: engine::Error) -> Problem {
     rowlock_client::Error::from(error).into()
 }
 
-pub(super) async fn read_order(app: &App, id: BookingId) -> Result<Order, Problem> {
+async fn read_order(app: &App, id: BookingId) -> Result<Order, Problem> {
     Box::pin(app.engine.order(Customer::ANY, id)).await.map_err(problem_of)
 }
 

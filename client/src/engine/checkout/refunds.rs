@@ -5,6 +5,9 @@
 //! - A crash after it has paid, or two processes at once: they ask under one key, and get the same refund.
 //! - The provider has forgotten that key: it lists the refund under it, so the refund is not requested again.
 //! - Staff have refunded a part in the provider's dashboard: only the rest is requested.
+//! - That refund fails after it was deducted: the missing money is listed for a person (`unpaid_deductions`).
+//! - Two dates are refunded at once, and their shards' clocks disagree on the order: only one of them deducts it.
+//! - Another date of the payment records a chargeback: the refund deducts it first.
 //! - The refund stays pending for longer than the provider keeps its key: its id is recorded, and it is only looked up.
 //! - The refund fails, even after it was paid: it is owed again under a new key, which changes once for each failed id.
 //! - A slow process settles a refund that has failed meanwhile: the cluster refuses that id.
@@ -13,12 +16,14 @@
 use rowlock_proto::saga::NOTHING_TO_PAY;
 
 use super::refunds_elsewhere::{self, ELSEWHERE};
-use super::{Call, CallResult, Checkout, Goal, Next, RefundId, Waiting};
+use super::{Call, CallResult, Checkout, Goal, Next, RefundId, Waiting, unpaid_deductions};
 use crate::engine::error::Error;
 use crate::engine::order::Order;
 use crate::engine::pay::Paid;
 use crate::engine::provider::{PaymentDetails, Refund, RefundState, RefundStatus, order_of_key};
 use crate::engine::step::Step;
+use crate::model::types::BookingId;
+use crate::sales::chargebacks::Payable;
 
 impl Checkout {
     /// Asks the provider for the next owed refund, or ends the checkout.
@@ -61,25 +66,56 @@ impl Checkout {
         id: RefundId,
         result: CallResult,
     ) -> Result<Next, Error> {
-        let orders = self.paid_orders().await?;
-        let order = orders.iter().find(|order| order.id == id.order);
-        let owed = order.and_then(|order| order.payable.iter().find(|it| it.number == id.number));
+        let order = Box::pin(self.order_of(id)).await?;
+        let owed = order.iter().flat_map(|order| &order.payable).find(|it| it.number == id.number);
 
         // Another checkout may have been faster.
         let owed = owed.filter(|refund| refund.state != RefundState::Pending);
-        let (Some(order), Some(refund)) = (order, owed) else { return self.pay_refunds().await };
+        let (Some(order), Some(refund)) = (&order, owed) else { return self.pay_refunds().await };
 
-        let deduction = match result {
-            CallResult::Payment(payment) => {
-                let mut listed = payment.refunds.iter();
-                if let Some(sent) = listed.find(|it| it.key.as_ref() == Some(&refund.key)) {
-                    return Box::pin(self.after_refund(id, CallResult::Id(sent.id.clone()))).await;
-                }
-                Box::pin(deduction_of(&payment, order, id)).await?
+        let payment = match result {
+            CallResult::Payment(payment) => Some(payment),
+            CallResult::UnknownPayment | CallResult::Unsupported => None,
+            CallResult::Id(_) | CallResult::Status(_) | CallResult::Failed => {
+                return self.pay_refunds().await;
             }
-            CallResult::UnknownPayment | CallResult::Unsupported => Some(0),
-            CallResult::Id(_) | CallResult::Status(_) | CallResult::Failed => None,
         };
+        let mut listed = payment.iter().flat_map(|payment| &payment.refunds);
+        if let Some(sent) = listed.find(|it| it.key.as_ref() == Some(&refund.key)) {
+            return Box::pin(self.after_refund(id, CallResult::Id(sent.id.clone()))).await;
+        }
+
+        // P6: the bank may have returned this money on another date of the payment.
+        let engine = &order.scope.engine;
+        let deduct = || Box::pin(engine.client.deduct_chargebacks(&order.details));
+        let payable = engine.read(deduct).await?;
+        if payable != Payable::AsRead {
+            // A withheld refund may have been cut too, even to nothing, and the caller must not see it as owed then.
+            self.reload().await?;
+            if payable == Payable::Changed {
+                self.progress.tried.retain(|&tried| tried != id);
+            }
+            return self.pay_refunds().await;
+        }
+
+        let mut deduction = Some(0);
+        let has_keyless = |it: &PaymentDetails| refunds_elsewhere::without_key(it).next().is_some();
+        if let Some(payment) = payment.filter(has_keyless) {
+            let orders = Box::pin(orders_paid_by(&payment, order)).await?;
+            deduction = refunds_elsewhere::deduction(&payment, &orders, id);
+
+            // The clocks of two shards differ, so a refund that follows this one may have been decided before it. Whoever
+            // is paying that one does not know of this one, and deducts the same money. Once it is sent, its deduction
+            // is known, so it goes first.
+            let later = refunds_elsewhere::later_of_others(&payment, &orders, id);
+            let untried = later.into_iter().find(|other| !self.progress.tried.contains(other));
+            if let Some(other) = untried.filter(|_| deduction.is_some_and(|amount| amount > 0)) {
+                self.progress.tried.retain(|&tried| tried != id);
+                self.progress.tried.push(other);
+                let call = Call::Describe(refund.payment.clone());
+                return Ok(self.ask(call, Waiting::DescribeBeforeRefund(other)));
+            }
+        }
 
         match deduction.map(|deduction| refund.amount.saturating_sub(deduction)) {
             Some(0) => _ = self.try_to_record(order, id, ELSEWHERE, RefundStatus::Paid).await,
@@ -97,9 +133,8 @@ impl Checkout {
         refund: RefundId,
         result: CallResult,
     ) -> Result<Next, Error> {
-        let orders = self.paid_orders().await?;
-        let order = orders.iter().find(|order| order.id == refund.order);
-        let (CallResult::Id(reference), Some(order)) = (result, order) else {
+        let order = Box::pin(self.order_of(refund)).await?;
+        let (CallResult::Id(reference), Some(order)) = (result, &order) else {
             return self.pay_refunds().await;
         };
 
@@ -156,11 +191,8 @@ impl Checkout {
             return Ok(None);
         };
 
-        let orders = self.paid_orders().await?;
-        let Some(order) = orders.iter().find(|order| order.id == refund.order) else {
-            return Ok(None);
-        };
-        Ok(self.try_to_record(order, refund, reference, status).await.then_some(status))
+        let Some(order) = Box::pin(self.order_of(refund)).await? else { return Ok(None) };
+        Ok(self.try_to_record(&order, refund, reference, status).await.then_some(status))
     }
 
     /// Records the refunds of `payment` that were paid or have failed since the cluster last heard of them.
@@ -190,7 +222,20 @@ impl Checkout {
                 }
             }
         }
-        Ok(())
+        Box::pin(unpaid_deductions::list(payment, &self.order)).await
+    }
+
+    /// Returns the order that owes a refund, if it shares the payment of this checkout's order.
+    async fn order_of(&self, refund: RefundId) -> Result<Option<Order>, Error> {
+        if self.order.payment_at(&self.provider).is_none() {
+            return Ok(None);
+        }
+        if refund.order == self.order.id {
+            return Ok(Some(self.order.clone()));
+        }
+
+        let orders = Box::pin(orders_from(self.order.details.ledger.charged_for, &self.order)).await?;
+        Ok(orders.into_iter().find(|order| order.id == refund.order))
     }
 
     /// Returns the orders whose refunds this checkout pays. A webhook names only the order for which a payment was
@@ -246,23 +291,18 @@ impl Checkout {
     }
 }
 
-/// Returns the part of an owed refund that was paid elsewhere, or `None` if that is not known yet.
-async fn deduction_of(
-    payment: &PaymentDetails,
-    order: &Order,
-    id: RefundId,
-) -> Result<Option<u64>, Error> {
-    if refunds_elsewhere::without_key(payment).next().is_none() {
-        return Ok(Some(0));
-    }
+/// Returns all orders that share the payment of `order`.
+async fn orders_paid_by(payment: &PaymentDetails, order: &Order) -> Result<Vec<Order>, Error> {
+    orders_from(order_of_key(&payment.key), order).await
+}
 
-    // Only the order for which the payment was made leads to all others.
-    let first = match order_of_key(&payment.key) {
+/// The same, given the order for which the payment was made. Only that one leads to all others.
+async fn orders_from(first: Option<BookingId>, order: &Order) -> Result<Vec<Order>, Error> {
+    let first = match first {
         Some(first) if first != order.id => order.read_linked(first).await?,
         Some(_) | None => None,
     };
     let first = first.filter(|first| first.details.intent == order.details.intent);
 
-    let orders = first.as_ref().unwrap_or(order).orders_of_payment().await?;
-    Ok(refunds_elsewhere::deduction(payment, &orders, id))
+    first.as_ref().unwrap_or(order).orders_of_payment().await
 }

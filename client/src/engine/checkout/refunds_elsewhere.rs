@@ -19,42 +19,84 @@ pub(super) fn without_key(payment: &PaymentDetails) -> impl Iterator<Item = &Ref
     refunds.filter(|refund| refund.key.is_none() && refund.status != RefundStatus::Failed)
 }
 
-/// Returns the part of an owed refund that was paid elsewhere. Returns `None` while that depends on a pending refund.
-pub(super) fn deduction(payment: &PaymentDetails, orders: &[Order], of: RefundId) -> Option<u64> {
-    let elsewhere: Vec<_> = without_key(payment).collect();
-    let made = elsewhere.iter().fold(0_u64, |sum, refund| sum.saturating_add(refund.amount));
+/// The deductions of one payment.
+struct Account {
+    /// The sum of the refunds that were made elsewhere.
+    made: u64,
+    /// The sum that the refunds which are sent or settled have deducted.
+    used: u64,
+    /// The other owed refunds with their amounts, in the order in which they deduct.
+    waiting: Vec<(RefundId, u64)>,
+}
 
-    let mut used = orders.iter().map(|order| used_by_settled(payment, order)).sum::<u64>();
-    let mut waiting = Vec::new();
-    for order in orders {
-        for refund in &order.payable {
-            let pending = order.details.ledger.pending_refund(refund.number);
-            let mut listed = payment.refunds.iter().filter(|it| it.status != RefundStatus::Failed);
-            let is_sent = |it: &&RefundDetails| {
-                it.key.as_ref() == Some(&refund.key) || Some(it.id.as_str()) == pending
-            };
+impl Account {
+    fn of(payment: &PaymentDetails, orders: &[Order]) -> Self {
+        let made = without_key(payment).fold(0_u64, |sum, it| sum.saturating_add(it.amount));
 
-            if let Some(sent) = listed.find(is_sent) {
-                used += refund.amount.saturating_sub(own_amount(sent));
-            } else {
-                let decided = order.details.extras.refunds.get(refund.number as usize);
-                let decided_ms = decided.map_or(0, |it| it.decided_ms);
-                waiting.push((decided_ms, order.id, refund.number, refund.amount));
+        let mut used = orders.iter().map(|order| used_by_settled(payment, order)).sum::<u64>();
+        let mut waiting = Vec::new();
+        for order in orders {
+            for refund in &order.payable {
+                let pending = order.details.ledger.pending_refund(refund.number);
+                let mut listed =
+                    payment.refunds.iter().filter(|it| it.status != RefundStatus::Failed);
+                let is_sent = |it: &&RefundDetails| {
+                    it.key.as_ref() == Some(&refund.key) || Some(it.id.as_str()) == pending
+                };
+
+                if let Some(sent) = listed.find(is_sent) {
+                    used += refund.amount.saturating_sub(own_amount(sent));
+                } else {
+                    let decided = order.details.extras.refunds.get(refund.number as usize);
+                    let decided_ms = decided.map_or(0, |it| it.decided_ms);
+                    waiting.push((decided_ms, order.id, refund.number, refund.amount));
+                }
             }
         }
+        waiting.sort_unstable();
+
+        let waiting = waiting.into_iter();
+        let waiting = waiting.map(|(_, order, number, amount)| (RefundId { order, number }, amount));
+        Self { made, used, waiting: waiting.collect() }
     }
-    waiting.sort_unstable();
+}
+
+/// Returns the part of an owed refund that was paid elsewhere. Returns `None` while that depends on a pending refund.
+pub(super) fn deduction(payment: &PaymentDetails, orders: &[Order], of: RefundId) -> Option<u64> {
+    let Account { made, used, waiting } = Account::of(payment, orders);
 
     let mut left = made.saturating_sub(used);
-    for (_, order, number, amount) in waiting {
+    for (refund, amount) in waiting {
         let part = left.min(amount);
-        if (RefundId { order, number }) == of {
-            let may_fail = elsewhere.iter().any(|it| it.status == RefundStatus::Pending);
+        if refund == of {
+            let may_fail = without_key(payment).any(|it| it.status == RefundStatus::Pending);
             return (part == 0 || !may_fail).then_some(part);
         }
         left -= part;
     }
     None
+}
+
+/// Returns the unsent refunds of other orders that deduct after `of`, the last one first.
+pub(super) fn later_of_others(
+    payment: &PaymentDetails,
+    orders: &[Order],
+    of: RefundId,
+) -> Vec<RefundId> {
+    let waiting = Account::of(payment, orders).waiting.into_iter().map(|(refund, _)| refund);
+    let later = waiting.rev().take_while(|&refund| refund != of);
+    later.filter(|refund| refund.order != of.order).collect()
+}
+
+/// Returns the sum that was deducted for refunds which have failed since.
+pub(super) fn deducted_but_unpaid(payment: &PaymentDetails, orders: &[Order]) -> u64 {
+    let Account { made, used, .. } = Account::of(payment, orders);
+
+    // A refund that staff have paid in another way counts as used too, but nothing of it is missing.
+    let elsewhere = payment.refunds.iter().filter(|refund| refund.key.is_none());
+    let failed = elsewhere.filter(|refund| refund.status == RefundStatus::Failed);
+    let failed = failed.fold(0_u64, |sum, refund| sum.saturating_add(refund.amount));
+    used.saturating_sub(made).min(failed)
 }
 
 /// Returns the sum that the order's settled refunds have deducted.
