@@ -14,8 +14,9 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
+use rowlock_client::operations::Operation;
 use rowlock_client::tls::Expiry;
-use rowlock_client::types::EventId;
+use rowlock_client::types::{EventId, ShardId};
 use rowlock_proto::build;
 
 /// Label for all HTTP methods that no route has.
@@ -111,6 +112,11 @@ struct CertificateLabels {
     certificate: &'static str,
 }
 
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct KindLabels {
+    kind: String,
+}
+
 #[derive(Debug)]
 pub struct Metrics {
     registry: Registry,
@@ -142,6 +148,7 @@ pub struct Metrics {
     skipped_changes: Family<ConsumerLabels, Counter>,
     certificates: Family<CertificateLabels, Gauge>,
     search: SearchMetrics,
+    operations: OperationMetrics,
     pub(crate) email: EmailMetrics,
 }
 
@@ -257,6 +264,7 @@ impl Default for Metrics {
             build_info,
         );
         let search = SearchMetrics::new(&mut registry);
+        let operations = OperationMetrics::new(&mut registry);
         let email = EmailMetrics::new(&mut registry);
         Self {
             registry,
@@ -287,6 +295,7 @@ impl Default for Metrics {
             skipped_changes,
             certificates,
             search,
+            operations,
             email,
         }
     }
@@ -361,6 +370,11 @@ impl Metrics {
     pub(crate) fn set_payments_unresolved(&self, attempts: usize, oldest: Duration) {
         self.payments_unresolved.set(i64::try_from(attempts).unwrap_or(i64::MAX));
         self.payments_unresolved_age.set(i64::try_from(oldest.as_secs()).unwrap_or(i64::MAX));
+    }
+
+    /// Counts the open operations of a shard. Pass none once this server no longer tends the shard.
+    pub(crate) fn set_operations(&self, shard: ShardId, open: &[Operation], now_ms: u64) {
+        self.operations.set(shard, open, now_ms);
     }
 
     pub(crate) fn set_restore_pending(&self, is_pending: bool) {
@@ -490,7 +504,7 @@ impl EmailMetrics {
         }
         let what = "Attempts to send an email by outcome, and emails that were dropped";
         registry.register("rowlock_emails", what, metrics.emails.clone());
-        let what = "Emails in this server's queue; those that wait in the cluster or the change feed are not counted";
+        let what = "Emails that an earlier release left in this server's folder, and that the cluster has not taken yet";
         registry.register("rowlock_emails_queued", what, metrics.queued.clone());
         let [queued, delayed] = metrics.shared.clone();
         let what =
@@ -519,6 +533,58 @@ impl EmailMetrics {
 
     pub(crate) fn queued(&self) -> i64 {
         self.queued.get()
+    }
+}
+
+/// Metrics of the operations in the shards that this server tends.
+#[derive(Debug, Default)]
+struct OperationMetrics {
+    operations_open: Family<KindLabels, Gauge>,
+    operations_overdue: Family<KindLabels, Gauge>,
+    /// Each shard's part of the gauges, by kind.
+    counted: Mutex<BTreeMap<ShardId, BTreeMap<String, OperationCounts>>>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct OperationCounts {
+    open: i64,
+    overdue: i64,
+}
+
+impl OperationMetrics {
+    fn new(registry: &mut Registry) -> Self {
+        let metrics = Self::default();
+        let what = "Unfinished changes of several records, in the shards that this server tends";
+        registry.register("rowlock_operations_open", what, metrics.operations_open.clone());
+        let what = "Open operations that have made no progress for two minutes, in the shards that this server tends";
+        registry.register("rowlock_operations_overdue", what, metrics.operations_overdue.clone());
+        metrics
+    }
+
+    fn set(&self, shard: ShardId, open: &[Operation], now_ms: u64) {
+        let mut counted = self.counted.lock().unwrap_or_else(PoisonError::into_inner);
+
+        // A kind stays listed, so that its gauges fall to 0 when its last operation ends.
+        let of_shard = counted.entry(shard).or_default();
+        of_shard.values_mut().for_each(|counts| *counts = OperationCounts::default());
+        for operation in open {
+            let counts = of_shard.entry(operation.kind.clone()).or_default();
+            counts.open += 1;
+            counts.overdue += i64::from(operation.is_overdue(now_ms));
+        }
+
+        let mut totals: BTreeMap<&String, OperationCounts> = BTreeMap::new();
+        for (kind, counts) in counted.values().flatten() {
+            let total = totals.entry(kind).or_default();
+            total.open += counts.open;
+            total.overdue += counts.overdue;
+        }
+
+        for (kind, total) in totals {
+            let labels = KindLabels { kind: kind.clone() };
+            self.operations_open.get_or_create(&labels).set(total.open);
+            self.operations_overdue.get_or_create(&labels).set(total.overdue);
+        }
     }
 }
 

@@ -1,0 +1,152 @@
+// The changes that the servers are still working on, shown above every page. They are stored in the cluster, so they
+// are there again after the tab was closed, and colleagues see them too.
+
+import * as api from "../shared/api.js";
+import { el, fill } from "../shared/dom.js";
+import { number, ownZone, when } from "../shared/format.js";
+import * as session from "../shared/session.js";
+import { t } from "../shared/texts.js";
+
+const POLL_MS = 3_000;
+const FOLLOW_MS = 1_000;
+const SHOWN_MAX = 5;
+
+/** Names of the kinds of operations. Any other is shown as “A change”. */
+const KINDS = {
+  "refund-dates": t("Refund of several dates"),
+  "reseat-dates": t("New seats on several dates"),
+  "review-order": t("Review of an order"),
+  "change-purchase": t("Change of a buyer or of codes"),
+  "renew-held-codes": t("Change of a buyer or of codes"),
+  "send-ticket": t("Transfer of a ticket"),
+  "take-ticket-back": t("Transfer of a ticket"),
+  "resend-tickets": t("Sending tickets again"),
+  "record-chargeback": t("Recording a chargeback"),
+  "reverse-chargeback": t("Reversal of a chargeback"),
+  "follow-disputes": t("Recording a chargeback"),
+  "shift-chargebacks": t("Recording a chargeback"),
+  "create-season": t("Change of a season"),
+  "change-season": t("Change of a season"),
+  "delete-season": t("Change of a season"),
+  "offer-renewals": t("Offer of renewals"),
+  "extend-renewals": t("New deadline for renewals"),
+  "reprice-renewals": t("New prices for renewals"),
+  "change-renewal": t("Change of a renewal"),
+  "amend-renewal": t("Change of a renewal"),
+  "move-renewal": t("Change of a renewal"),
+  "release-season-ticket": t("Release of a season ticket"),
+  "create-event": t("Creation of an event"),
+  "copy-event": t("Creation of an event"),
+  "import-events": t("Import of events"),
+  "edit-event": t("Change of an event"),
+  "set-sale-end": t("Change of an event"),
+  "set-limits": t("Change of an event"),
+  "add-dates": t("Adding dates"),
+  "apply-to-dates": t("Change of several dates"),
+  "edit-venue": t("Change of a hall"),
+  "change-hall-plan": t("Change of a seating plan"),
+  "change-event-plan": t("Change of a seating plan"),
+  "send-message": t("Message to ticket holders"),
+  "announce-renamed-seats": t("Emails about renamed seats"),
+  "update-organisation": t("Change of the organisation"),
+  "change-member": t("Change of the organisation"),
+  "invite-member": t("Change of the organisation"),
+  "change-webhook": t("Change of the organisation"),
+  "disable-webhook": t("Change of the organisation"),
+};
+
+/** The desk's pages by the prefix of a subject's id. */
+const PAGES = { bkg: "orders", evt: "events", ven: "halls" };
+const OUTAGES = ["unavailable", "unknown-outcome", "overloaded"];
+
+export const operationsBar = el("section.operations.stack.no-print", { "aria-label": t("Changes in progress"), hidden: true });
+
+const pause = (ms) => new Promise((done) => setTimeout(done, ms));
+
+function delayText({ reason }) {
+  if (!reason) return t("No server is working on it at the moment.");
+  return OUTAGES.includes(reason) ? t("A part of the system does not answer.") : t("Its last attempt failed with the error “{0}”.", reason);
+}
+
+function notice(operation) {
+  const { operationId, kind, subject, status, progress, dueAt } = operation;
+  const name = KINDS[kind] ?? t("A change");
+  const page = PAGES[subject?.slice(0, 3)];
+  const isCounted = progress.total > 0;
+
+  return el(
+    status === "OVERDUE" ? "div.notice.danger" : "div.notice",
+    el("p", el("strong", page ? el("a", { href: `#/${page}/${subject}` }, name) : name), " · ", isCounted ? t("{0} of {1} done", number(progress.done), number(progress.total)) : t("in progress")),
+    isCounted && el("progress", { max: progress.total, value: progress.done, "aria-label": name }),
+    status === "WAITING" && el("p.small", t("It goes on by itself on {0}.", when(dueAt, ownZone()))),
+    status === "OVERDUE" && el("p.small", t("This is overdue."), " ", delayText(operation), " ", t("It will be finished without you. If this lasts, give the shop's operator this id: {0}", operationId)),
+  );
+}
+
+/** A change that is over in a moment would only make the page jump, and the servers' own daily work is nobody's change. */
+function isWorthShowing({ kind, status, reason, progress }) {
+  if (kind === "compare-payments") return status === "OVERDUE";
+  return status !== "RUNNING" || reason !== undefined || progress.total > 1;
+}
+
+let shownText = "";
+
+function show(operations) {
+  // Overdue ones come first, so that the limit never hides them behind others.
+  const lasting = operations.filter(isWorthShowing).sort((one, other) => (other.status === "OVERDUE") - (one.status === "OVERDUE"));
+
+  // Rebuilding the same notices would take the focus from a link in them.
+  const text = JSON.stringify(lasting);
+  if (text === shownText) return;
+  shownText = text;
+
+  operationsBar.hidden = lasting.length === 0;
+  fill(operationsBar, lasting.slice(0, SHOWN_MAX).map(notice), lasting.length > SHOWN_MAX && el("p.small.soft", t("More changes are in progress.")));
+}
+
+let timer;
+let isReading = false;
+
+/** Shows the open operations, and keeps doing so while any is at work. An idle desk sends no requests. */
+export async function refreshOperations() {
+  const user = session.user()?.id;
+  if (!user) return show([]);
+  if (isReading) return;
+
+  clearTimeout(timer);
+  isReading = true;
+  let isAtWork = !operationsBar.hidden;
+  try {
+    // With a token of its own, this request never asks the user to sign in again.
+    const token = await session.token();
+    if (!token) return;
+
+    const { operations } = await api.get("/operations", { limit: 4 * SHOWN_MAX }, { token });
+    if (session.user()?.id === user) show(operations);
+    isAtWork = operations.some(({ status }) => status !== "WAITING");
+  } catch {
+    // The page's own requests report an outage, and the bar keeps what it showed.
+  } finally {
+    isReading = false;
+  }
+  if (isAtWork) timer = setTimeout(refreshOperations, POLL_MS);
+}
+
+/** Waits for the end of an operation, and returns it. `onProgress` gets it every second, until `signal` aborts the wait. */
+export async function followOperation(operationId, onProgress = () => {}, signal) {
+  refreshOperations();
+  for (;;) {
+    signal?.throwIfAborted();
+    // An outage does not end the operation, so it does not end the wait either.
+    const operation = await api.get(`/operations/${operationId}`).catch((problem) => {
+      if (problem.status !== 0 && problem.status !== 503) throw problem;
+    });
+
+    if (operation?.finishedAt) {
+      refreshOperations();
+      return operation;
+    }
+    if (operation) onProgress(operation);
+    await pause(FOLLOW_MS);
+  }
+}

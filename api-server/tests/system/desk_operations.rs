@@ -1,0 +1,31 @@
+//! The desk shows the changes that the servers are still working on, in a real browser.
+
+use api_base::time;
+use rowlock_client::key::request_key;
+use rowlock_client::operations::{Lease, OVERDUE_AFTER_MS, Runner, draft};
+use rowlock_client::subject::user_id;
+use rowlock_client::types::EventId;
+
+use crate::browser::{Browser, Screen};
+use crate::harness::Server;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn new_tab_shows_an_overdue_change_with_its_reason_until_it_is_finished() {
+    let (server, event) = Server::with_event().await;
+    let event: EventId = event.parse().unwrap();
+    let (subject, author) = ((event.slot(), event.0), user_id("organiser"));
+    let operation = draft(subject, request_key(), author, "send-message", Vec::new());
+
+    let long_ago = Runner { holder: 1, now_ms: time::now_ms() - 2 * OVERDUE_AFTER_MS };
+    let mut lease = Lease::begin(&server.cluster, operation, long_ago).await.unwrap();
+    lease.save(Vec::new(), 40, 120).await.unwrap();
+    lease.fail("unavailable").await.unwrap();
+
+    let mut page = Browser::at_desk(&server, Screen::Desktop).await;
+    page.see("Message to ticket holders · 40 of 120 done").await;
+    page.see("This is overdue. A part of the system does not answer.").await;
+    page.check("overdue-operation").await;
+
+    lease.finish(Vec::new()).await.unwrap();
+    page.until("the notice has gone", "document.querySelector('.operations').hidden").await;
+}
