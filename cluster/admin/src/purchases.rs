@@ -2,7 +2,7 @@
 //! nobody is going to finish.
 //!
 //! These cases are no problems:
-//! - A change is in progress: the root shows it as pending.
+//! - A change is in progress: the root has an open operation, or shows the change as pending.
 //! - A change begins or finishes between the reads of two shards, or a replica lags: a purchase counts only if a second
 //!   round shows the same epochs. These include the root's, which every change raises before it finishes.
 //! - A moved booking has never followed a change: it has those that its origin had at the move.
@@ -14,11 +14,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use rowlock_proto::BookingId;
 use rowlock_proto::v1::{self, PurchaseMember};
 
-use crate::shares::PROBLEMS_MAX;
+use crate::shares::{PROBLEMS_MAX, busy_subjects};
 
 const ADVICE: &str = "A restore can divide a purchase, so that old codes, links or an old address work again on some dates. \
-                      Have a manager correct the buyer of the booking that is behind, with `recallTickets`. If it has no buyer \
-                      details, give it new codes instead.";
+                      API servers repair most of these when they start, so verify again then. Otherwise have a manager correct \
+                      the buyer of the booking that is behind, with `recallTickets`. If it has no buyer details, give it new \
+                      codes instead.";
 
 /// A purchase whose bookings have different epochs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -62,7 +63,10 @@ pub fn divided(shards: &[v1::SharesReply]) -> BTreeSet<Divided> {
         let origin = members.get(&member.origin[..]);
         origin.is_none_or(|origin| origin.links.iter().all(|link| link.booking != member.booking))
     };
-    members.values().copied().filter(is_root).filter_map(|root| compare(root, &members)).collect()
+    let busy = busy_subjects(shards);
+    let roots = members.values().copied().filter(is_root);
+    let at_rest = roots.filter(|root| !busy.contains(&root.booking[..]));
+    at_rest.filter_map(|root| compare(root, &members)).collect()
 }
 
 fn compare(root: &PurchaseMember, members: &Members<'_>) -> Option<Divided> {

@@ -56,6 +56,12 @@ async fn list(addr: &str, shard: u32) -> anyhow::Result<v1::SharesReply> {
     Ok(reply.map_err(crate::status_error)?.into_inner())
 }
 
+/// Returns the subjects of all open operations. Their changes are under way, so their bookings may differ.
+pub(super) fn busy_subjects(shards: &[v1::SharesReply]) -> BTreeSet<&[u8]> {
+    let open = shards.iter().flat_map(|shard| &shard.operations);
+    open.map(|operation| &operation.subject[..]).collect()
+}
+
 /// Describes each share that only one of its two bookings has.
 pub fn differences(shards: &[v1::SharesReply]) -> BTreeSet<String> {
     // A booking receives at most one share.

@@ -1,13 +1,16 @@
 //! Brings the replicas of each shard to one revision, compares them, and audits them.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
+use rowlock_client::operations::Operation;
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::error::causes;
 use rowlock_proto::v1;
+use rowlock_proto::wire::FromWire as _;
 use serde::Serialize;
 
-use crate::{integrity, majority, purchases, shares};
+use crate::{chargebacks, halls, integrity, majority, operations, purchases, renewals, shares};
 
 /// Timeout for the replicas of a shard to reach one revision.
 const AGREE_WAIT: Duration = Duration::from_secs(30);
@@ -17,7 +20,7 @@ const POLL: Duration = Duration::from_millis(200);
 /// Timeout of one digest while its replica catches up.
 const DIGEST_WAIT_MS: u32 = 2_000;
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 pub struct Report {
     pub ok: bool,
     pub shards: Vec<Shard>,
@@ -26,6 +29,13 @@ pub struct Report {
     pub unmatched_shares: usize,
     /// Purchases in which a change has reached only some bookings. They are compared together with the shares.
     pub divided_purchases: usize,
+    /// Chargebacks that only some dates of their payment have, or that only some have reversed.
+    pub divided_chargebacks: usize,
+    /// Open renewals that lack dates, or whose dates have different seats.
+    pub divided_renewals: usize,
+    /// Halls whose change of the seating plan has reached only some dates.
+    pub divided_halls: usize,
+    pub overdue_operations: usize,
 }
 
 #[derive(Debug, Default, Serialize)]
@@ -50,21 +60,15 @@ pub async fn run(context: &Context) -> anyhow::Result<Report> {
             Err(_) => tokio::time::sleep(POLL).await,
         }
     };
-    let mut report = Report {
-        ok: true,
-        shards: Vec::new(),
-        problems: Vec::new(),
-        unmatched_shares: 0,
-        divided_purchases: 0,
-    };
+    let mut report = Report::default();
     let checking = Instant::now();
     // First, since an audit that reads a damaged block stops its node.
     report.problems = integrity::check_now(&map.nodes).await;
 
     // A suspended node has no replicas, so there is nothing to wait for.
-    let statuses = crate::statuses(&map).await.into_values().flatten();
-    let suspended: Vec<u64> =
-        statuses.filter(|status| status.suspension.is_some()).map(|status| status.node).collect();
+    let statuses = Vec::from_iter(crate::statuses(&map).await.into_values().flatten());
+    let suspended = statuses.iter().filter(|status| status.suspension.is_some());
+    let suspended: Vec<u64> = suspended.map(|status| status.node).collect();
     let findings = integrity::findings(&map.nodes).await;
     if findings.is_empty() && !suspended.is_empty() {
         report
@@ -86,10 +90,16 @@ pub async fn run(context: &Context) -> anyhow::Result<Report> {
         report.problems.extend(problems);
     }
     // A shard that is missing or damaged would make the shares of the others look wrong.
-    if report.problems.is_empty()
-        && let Err(error) = compare_bookings(&endpoints, &mut report).await
-    {
-        report.problems.push(causes(&error));
+    if report.problems.is_empty() {
+        if let Err(error) = Box::pin(compare_bookings(&endpoints, &mut report)).await {
+            report.problems.push(causes(&error));
+        }
+
+        // A sealed cluster answers no queries about its events, and its successor has the same halls.
+        let mut alarms = statuses.iter().flat_map(|status| &status.alarms);
+        if !alarms.any(|alarm| ["sealed", "superseded"].contains(&alarm.kind.as_str())) {
+            Box::pin(compare_halls(context, &endpoints, &mut report)).await;
+        }
     }
     report.ok = report.problems.is_empty();
     if !report.ok {
@@ -98,26 +108,91 @@ pub async fn run(context: &Context) -> anyhow::Result<Report> {
     Ok(report)
 }
 
+/// The differences that one round of reads shows between bookings that belong together.
+#[derive(Debug)]
+struct Differences {
+    shares: BTreeSet<String>,
+    purchases: BTreeSet<purchases::Divided>,
+    chargebacks: BTreeSet<chargebacks::Divided>,
+    renewals: BTreeSet<renewals::Divided>,
+}
+
+impl Differences {
+    fn of(lists: &[v1::SharesReply], now_ms: u64) -> Self {
+        Self {
+            shares: shares::differences(lists),
+            purchases: purchases::divided(lists),
+            chargebacks: chargebacks::divided(lists),
+            renewals: renewals::divided(lists, now_ms),
+        }
+    }
+
+    fn is_empty(&self) -> bool {
+        self.shares.is_empty()
+            && self.purchases.is_empty()
+            && self.chargebacks.is_empty()
+            && self.renewals.is_empty()
+    }
+
+    fn keep_those_in(&mut self, later: &Self) {
+        self.shares.retain(|share| later.shares.contains(share));
+        self.purchases.retain(|purchase| later.purchases.contains(purchase));
+        self.chargebacks.retain(|chargeback| later.chargebacks.contains(chargeback));
+        self.renewals.retain(|renewal| later.renewals.contains(renewal));
+    }
+}
+
 /// Compares the bookings that belong together across shards. They are not read at one moment, so a difference counts
 /// only if a second round shows it too.
 async fn compare_bookings(endpoints: &[String], report: &mut Report) -> anyhow::Result<()> {
+    // Reading a large shard takes minutes. By a later time, an operation that was fresh when it was listed would be overdue.
+    let now_ms = now_ms();
     let round = |replicas_max| async move {
         let lists = shares::read(endpoints, replicas_max).await?;
-        anyhow::Ok((shares::differences(&lists), purchases::divided(&lists)))
+        let found = Differences::of(&lists, now_ms);
+
+        let open = lists.into_iter().flat_map(|list| list.operations);
+        let open = open.filter_map(|operation| Operation::from_wire(operation).ok());
+        anyhow::Ok((found, operations::overdue_among(open, now_ms)))
     };
 
-    let (mut unmatched, mut divided) = round(1).await?;
-    if !unmatched.is_empty() || !divided.is_empty() {
-        let (still_unmatched, still_divided) = round(usize::MAX).await?;
-        unmatched.retain(|share| still_unmatched.contains(share));
-        divided.retain(|purchase| still_divided.contains(purchase));
+    let (mut found, mut overdue) = round(1).await?;
+    if !found.is_empty() || !overdue.is_empty() {
+        let (later, still_overdue) = round(usize::MAX).await?;
+        found.keep_those_in(&later);
+        overdue = still_overdue;
     }
+    operations::look_up_subjects(endpoints, &mut overdue).await;
 
-    report.unmatched_shares = unmatched.len();
-    report.divided_purchases = divided.len();
-    report.problems.extend(shares::problems(unmatched));
-    report.problems.extend(purchases::problems(&divided));
+    report.overdue_operations = overdue.len();
+    report.unmatched_shares = found.shares.len();
+    report.divided_purchases = found.purchases.len();
+    report.divided_chargebacks = found.chargebacks.len();
+    report.divided_renewals = found.renewals.len();
+
+    report.problems.extend(operations::problems(&overdue, now_ms));
+    report.problems.extend(shares::problems(found.shares));
+    report.problems.extend(purchases::problems(&found.purchases));
+    report.problems.extend(chargebacks::problems(&found.chargebacks));
+    report.problems.extend(renewals::problems(&found.renewals));
     Ok(())
+}
+
+/// Unlike the other checks, this one needs leaders. The replicas are sound without it, so its failure is only noted.
+async fn compare_halls(context: &Context, endpoints: &[String], report: &mut Report) {
+    match halls::divided(endpoints, now_ms()).await {
+        Ok(divided) => {
+            report.divided_halls = divided.len();
+            report.problems.extend(halls::problems(&divided));
+        }
+        Err(error) => {
+            context.reporter.note(&format!("the halls' plans were not compared: {}", causes(&error)));
+        }
+    }
+}
+
+fn now_ms() -> u64 {
+    u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap_or(0)
 }
 
 struct Place {

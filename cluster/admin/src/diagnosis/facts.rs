@@ -10,6 +10,7 @@ use futures_util::{FutureExt as _, StreamExt as _};
 use jiff::Timestamp;
 use rowlock_cluster_base::context::Context;
 use rowlock_proto::v1;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_registry::presence;
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -21,6 +22,7 @@ use super::succession::Succession;
 use super::target::Target;
 use crate::integrity;
 use crate::members::View;
+use crate::operations::{self, Overdue};
 use crate::status::{self, Known, Status};
 
 /// Deadline of one question, with its connection.
@@ -187,6 +189,24 @@ async fn check_small_stores(map: &v1::ClusterMap, round: &Round) {
     }
 }
 
+/// Returns the overdue operations, as far as the nodes that have just answered know them.
+async fn overdue_operations(map: &v1::ClusterMap, round: &Round, now_ms: u64) -> Vec<Overdue> {
+    // Nodes of earlier releases refuse the query, and their shards have no operations.
+    let mut replicas = round.readings().flat_map(|(_, reading)| &reading.status.replicas);
+    if !replicas.any(|replica| replica.cluster_version >= ClusterVersion::V5.number()) {
+        return Vec::new();
+    }
+
+    let answering = map.nodes.iter().filter(|node| round.get(node.node).is_some());
+    let endpoints = Vec::from_iter(answering.map(|node| node.addr.clone()));
+    let read = Box::pin(operations::read_overdue(&endpoints, now_ms));
+    timeout(2 * ANSWER_WAIT, read).await.unwrap_or_default()
+}
+
+fn millis_of(time: Timestamp) -> u64 {
+    u64::try_from(time.as_millisecond()).unwrap_or(0)
+}
+
 /// Returns `word` as one word of a shell command.
 pub fn quoted(word: &str) -> String {
     let is_plain = word.chars().all(|it| it.is_ascii_alphanumeric() || "/._-:,=+@%".contains(it));
@@ -229,6 +249,8 @@ pub struct Facts {
     pub lacks_announcements: bool,
     /// The expected API servers that answer, although they don't announce themselves.
     pub answering_urls: BTreeSet<String>,
+    /// The oldest comes first. Empty after a quick look.
+    pub overdue_operations: Vec<Overdue>,
     /// Set by a caller that has read a location, or tried to.
     pub restorable: Option<Result<Restorable, String>>,
     /// Set by a caller that has read the folder's location.
@@ -252,16 +274,25 @@ impl Facts {
             Err(silent) => return Ok(Self::without_answers(target, silent)),
         };
         let earlier = Round::ask(&map).await;
-        tokio::join!(tokio::time::sleep(ROUND_PAUSE), check_small_stores(&map, &earlier));
-        let facts = Box::pin(Self::after(earlier, target, map)).await;
+        let ((), (), overdue_operations) = tokio::join!(
+            tokio::time::sleep(ROUND_PAUSE),
+            check_small_stores(&map, &earlier),
+            overdue_operations(&map, &earlier, millis_of(now))
+        );
+
+        let facts = Self { overdue_operations, ..Box::pin(Self::after(earlier, target, map)).await };
         if api_servers::list(&facts).iter().all(|server| server.unreached_nodes.is_empty()) {
             return Ok(facts);
         }
 
         // A node that was frozen, or a server that has just started, may only need the next announcement.
-        let Self { later, target, map, .. } = facts;
+        let Self { later, target, map, overdue_operations, .. } = facts;
         tokio::time::sleep(ANNOUNCEMENT_WAIT).await;
-        Ok(Box::pin(Self::after(later, target, map)).await)
+        Ok(Self { overdue_operations, ..Box::pin(Self::after(later, target, map)).await })
+    }
+
+    pub(crate) fn now_ms(&self) -> u64 {
+        millis_of(self.now)
     }
 
     fn without_answers(target: Target, silent: Vec<(String, Silence)>) -> Self {
@@ -297,6 +328,7 @@ impl Facts {
             answering_urls,
             earlier,
             later,
+            overdue_operations: Vec::new(),
             restorable: None,
             succession: Succession::default(),
         }

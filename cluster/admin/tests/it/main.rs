@@ -3,6 +3,7 @@
 
 mod accept_loss;
 mod certs;
+mod chargebacks;
 mod fixture;
 mod log;
 mod lost_sales;
@@ -14,6 +15,7 @@ mod node_departure;
 mod nodes;
 mod purchases;
 mod rebalance;
+mod renewals;
 mod repair;
 mod shards;
 mod shares;

@@ -90,3 +90,11 @@ fn bookings_that_do_not_name_each_other_are_separate_purchases() {
     without_lead.remove(LEAD);
     check(without_lead, &[MOVED_AGAIN]);
 }
+
+#[test]
+fn change_with_an_open_operation_is_no_problem() {
+    let members = purchase([1, 1, 0, 0], [0, 0]);
+    let subject = members[LEAD].booking.clone();
+    let operations = vec![v1::Operation { subject, ..v1::Operation::default() }];
+    assert!(divided(&[v1::SharesReply { members, operations, ..Default::default() }]).is_empty());
+}

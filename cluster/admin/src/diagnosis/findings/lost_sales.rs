@@ -1,4 +1,4 @@
-//! Checks for customers who have paid for a booking that is lost.
+//! Checks for money that fits no booking, such as the charge of one that is lost.
 
 use rowlock_proto::backup::RESTORE_CONSUMER;
 
@@ -13,17 +13,21 @@ impl Checks<'_> {
         let count = series("rowlock_lost_sales").map(|it| it.value).fold(0.0, f64::max);
         let list = self.rowctl("lost-sale list");
         if count > 0.0 {
-            let charges = if count > 1.0 { "charges have" } else { "charge has" };
-            let what = format!("{count} {charges} no booking");
-            let why = "Those customers have paid, but their tickets are refused, and their seats are on sale again.";
+            let money = match count > 1.0 {
+                true => "charges, refunds or disputes fit",
+                false => "charge, refund or dispute fits",
+            };
+            let what = format!("{count} {money} no booking");
+            let why = "Customers may have paid without getting tickets, or still wait for a refund. Or the reports lack \
+                       money that a bank has taken.";
             self.findings.push(
                 Finding::new("lost-sales", MANUAL, &what, why)
                     .look("List them", &list)
                     .step(
-                        "Tick off those that you have rebooked",
-                        &self.rowctl("lost-sale resolve PAYMENT"),
+                        "Tick off those that you have settled",
+                        &self.rowctl("lost-sale resolve ID"),
                     )
-                    .step("Refund the others", &self.rowctl("lost-sale refund --all")),
+                    .step("Refund the other charges", &self.rowctl("lost-sale refund --all")),
             );
         }
         if series("rowlock_consumer_lag")

@@ -11,6 +11,7 @@ mod backups;
 mod certificates;
 mod lost_sales;
 mod nodes;
+mod operations;
 mod placement;
 mod shards;
 mod stores;
@@ -227,8 +228,9 @@ impl Report {
             checks.unrevoked_certificates();
             checks.processes();
             checks.versions();
-            // A rehearsal has the lost sales and the consumers of its original, and is meant to lack backups.
+            // A rehearsal has the operations, lost sales and consumers of its original, and is meant to lack backups.
             if !is_rehearsal {
+                checks.overdue_operations();
                 checks.lost_sales();
                 checks.consumers();
                 // The service makes a backup as soon as it runs.
