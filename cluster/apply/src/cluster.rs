@@ -26,6 +26,8 @@ pub struct Cluster {
     pub has_begun: bool,
     /// True if a shard is known to be below the minimum cluster version.
     pub is_below_minimum: bool,
+    /// True if a shard is known to be below the newest cluster version.
+    pub is_unfinalized: bool,
     /// True if a node has the alarm `sealed`.
     pub is_sealed: bool,
     /// The history that a node's alarm `superseded` is about.
@@ -105,7 +107,8 @@ impl Cluster {
             successor,
             last_node: nodes.keys().copied().fold(record.last_node, u64::max),
             has_begun: answers.values().flat_map(|(status, _)| &status.replicas).any(has_begun),
-            is_below_minimum: is_below_minimum(&answers),
+            is_below_minimum: has_shard_below(ClusterVersion::MINIMUM, &answers),
+            is_unfinalized: has_shard_below(ClusterVersion::NEWEST, &answers),
             nodes,
             shards,
         })
@@ -170,14 +173,14 @@ impl Cluster {
 }
 
 /// A replica that lags may not have applied a raise yet, so the highest version of each shard counts.
-fn is_below_minimum(answers: &BTreeMap<u64, Answer>) -> bool {
+fn has_shard_below(limit: ClusterVersion, answers: &BTreeMap<u64, Answer>) -> bool {
     let mut versions = BTreeMap::new();
     let replicas = answers.values().flat_map(|(status, _)| &status.replicas);
     for replica in replicas.filter(|it| has_begun(it)) {
         let highest = versions.entry(replica.shard).or_insert(0);
         *highest = replica.cluster_version.max(*highest);
     }
-    versions.into_values().any(|version| version < ClusterVersion::MINIMUM.number())
+    versions.into_values().any(|version| version < limit.number())
 }
 
 impl Node {

@@ -1,11 +1,26 @@
 //! Conditions that a plan leaves as they are, and consequences that need no consent.
 
 use rowlock_cluster_init::Service;
+use rowlock_proto::version::ClusterVersion;
 
 use super::members::Members;
 use super::step::{Guard, Step};
 use crate::cluster::{Cluster, NodeState};
-use crate::facts::{Facts, Failure, Installation};
+use crate::facts::{Facts, Failure, Found, Installation, Reason};
+use crate::package::Release;
+
+/// The changes that the API servers of this release refuse below the newest cluster version. `upgrades.md` and the
+/// changelog have the same lines.
+const WAITING_CHANGES: &[&str] = &[
+    "a refund or an exchange of the remaining dates of a purchase",
+    "a correction or deletion of the buyer, or new codes, for a purchase of several bookings",
+    "deleting an account",
+    "a message to an event's ticket holders",
+    "adding dates to a run, changing several of its dates, or importing several events at once",
+    "changing a hall's seating plan, or the details of a hall that has coming events",
+    "changing a renewal's places, substitutes or prices, or a season's prices or concessions while renewals are open",
+    "deleting a season",
+];
 
 pub(super) fn all(facts: &Facts, members: &Members, steps: &[Step]) -> Vec<String> {
     let mut warnings = Vec::new();
@@ -47,9 +62,41 @@ pub(super) fn all(facts: &Facts, members: &Members, steps: &[Step]) -> Vec<Strin
         warnings.push("the shop is down while its only API server restarts".to_owned());
     }
 
+    warnings.extend(of_waiting_changes(facts, steps));
     warnings.extend(of_api_servers(facts, steps));
     warnings.extend(of_lost_hosts(facts));
     warnings
+}
+
+/// Lists the changes that work now, and that the new API servers will refuse until the upgrade is finalised.
+fn of_waiting_changes(facts: &Facts, steps: &[Step]) -> Option<String> {
+    // No node answers if the cluster was stopped for the upgrade, so its data has to show the version.
+    let has_older_data =
+        |found: &Found| found.data.is_some() && found.data_version < ClusterVersion::NEWEST.number();
+    let is_unfinalized = match &facts.cluster {
+        Some(cluster) => cluster.is_unfinalized,
+        None => facts.reached().any(|(_, found)| has_older_data(found)),
+    };
+
+    let package = facts.request.package.as_ref();
+    let is_going_back = package.is_some_and(|package| package.release < Release::own());
+
+    let brings_new_server = |step: &Step| match step {
+        Step::Restart { service: Service::Api, reason: Reason::Program, .. } => true,
+        Step::InstallPackage { machine, .. } => {
+            facts.machines.iter().any(|it| it.name == *machine && it.runs.contains(&Service::Api))
+        }
+        _ => false,
+    };
+    if !is_unfinalized || is_going_back || !steps.iter().any(brings_new_server) {
+        return None;
+    }
+
+    let changes = WAITING_CHANGES.join("\n  - ");
+    Some(format!(
+        "once the API servers have restarted, these changes are refused until you run `rowctl upgrade finalize{}`:\n  - {changes}",
+        facts.cluster_flags
+    ))
 }
 
 fn of_api_servers(facts: &Facts, steps: &[Step]) -> Vec<String> {

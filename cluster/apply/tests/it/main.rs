@@ -10,3 +10,4 @@ mod package;
 mod refusals;
 mod restarts;
 mod succession;
+mod waiting_changes;
