@@ -6,6 +6,8 @@
 //! - The seller wins the dispute after the places were given up: the refund that was set off against the chargeback is
 //!   owed again.
 //! - The desk has paid a refund of an online sale: the bank can still take the whole charge.
+//! - The provider has paid a refund: from cluster version 5, the same holds. If that refund fails later, the chargeback
+//!   cuts it.
 //! - The bank has taken the whole price, and the chargeback voids nothing: from cluster version 5, no ticket admits.
 //! - The provider reports a chargeback twice: its reference identifies the duplicate.
 
@@ -23,6 +25,14 @@ use crate::seats::booking::Booking;
 
 /// Limit of chargebacks of one booking.
 const CHARGEBACKS_MAX: usize = 8;
+
+impl Booking {
+    /// Returns the booking's share of a provider's charge, less its chargebacks. A bank can take that despite any refund.
+    fn undisputed_charge(&self, total: u64) -> u64 {
+        let share = self.charged_by_provider(total).saturating_sub(self.shares_given());
+        share.saturating_sub(self.money.as_ref().map_or(0, |money| money.standing_chargebacks()))
+    }
+}
 
 impl Context<'_> {
     /// Returns true if the chargebacks that stand have taken all that was paid for a confirmed booking's tickets.
@@ -73,6 +83,9 @@ impl Context<'_> {
         let mut limit = booking.net_charged(total);
         if self.outbox.rules().chargeback_ignores_desk_payouts() {
             limit = limit.max(booking.disputable_despite_payouts(total));
+        }
+        if self.outbox.rules().chargeback_ignores_refunds() {
+            limit = limit.max(booking.undisputed_charge(total));
         }
         if order.amount > limit {
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::ChargebackTooMuch) });
