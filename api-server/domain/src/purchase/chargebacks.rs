@@ -9,6 +9,18 @@ use crate::movements::{self, Totals};
 use crate::moves::{Link, moved_to};
 use crate::owner::StoredOrder;
 
+/// The core's limit of the chargebacks of one booking.
+const CHARGEBACKS_MAX: usize = 8;
+
+/// The part of a payment that chargebacks may take.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Disputable {
+    /// Only the money that no provider has paid back. Before version 5, the cluster records no more.
+    Remainder,
+    /// A provider's whole charge, since a bank can take that despite its refunds.
+    WholeCharge,
+}
+
 impl Purchase {
     /// Returns the bookings that a chargeback of the named booking's payment may reach, in the order in which it does.
     pub fn holding_payment(&self) -> impl Iterator<Item = &StoredOrder> {
@@ -25,21 +37,80 @@ impl Purchase {
                 && holders.iter().all(|holder| holder.kept() == 0))
     }
 
-    /// Records those parts of a chargeback that are missing. It can also take money that the desk has paid out.
-    pub fn charge_back(
+    /// Returns the one command of a chargeback, unless several bookings hold the payment. The cluster checks that command.
+    pub fn charge_back_alone(
         &self,
         order: &ChargebackOrder,
         by: Principal,
-    ) -> Result<PurchaseChange, Refusal> {
-        let parts = match self.holders().as_slice() {
-            [only] => vec![(only.order.id, order.amount)],
-            holders => missing_parts(holders, order)?,
+    ) -> Option<PurchaseChange> {
+        let holders = self.holders();
+        let [only] = holders.as_slice() else { return None };
+
+        let step = Step::new(only.order.id, by, Command::Chargeback(order.clone()));
+        Some(PurchaseChange::under_one_key(vec![step]))
+    }
+
+    /// Refuses a chargeback unless its bookings can record all that is missing of it.
+    pub fn check_chargeback(
+        &self,
+        order: &ChargebackOrder,
+        disputable: Disputable,
+    ) -> Result<(), Refusal> {
+        let holders = self.holders();
+        let refusal = |code, limit| {
+            Err(Refusal { code, limit, seats: Vec::new(), detail: String::new(), at: None })
         };
+
+        // A refunded date has no part of a smaller chargeback. Its room would let a known reference take another amount.
+        let known = Vec::from_iter(holders.iter().filter_map(|it| it.part(&order.reference)));
+        let disputable = if known.is_empty() { disputable } else { Disputable::Remainder };
+
+        let recorded = self.recorded_of(&order.reference);
+        let rest = order.amount.saturating_sub(recorded);
+        let (_, limit) = rooms_for(&holders, &order.reference, disputable);
+
+        let is_of_another = |part: &&Chargeback| {
+            !has_terms_of(part, order) || (rest > 0 && (limit == 0 || part.reversed_ms.is_some()))
+        };
+        if recorded > order.amount || known.iter().any(is_of_another) {
+            return refusal(ErrorCode::IdempotencyKeyReused, 0);
+        }
+        if rest > limit && holders.iter().any(Holder::is_full) {
+            return refusal(ErrorCode::ChargebackLimitReached, CHARGEBACKS_MAX as u64);
+        }
+        if rest > limit {
+            return refusal(ErrorCode::ChargebackTooMuch, recorded + limit);
+        }
+        Ok(())
+    }
+
+    /// Records the missing parts of a chargeback, as far as the bookings have room. Returns `None` if there are none.
+    pub fn charge_back(
+        &self,
+        order: &ChargebackOrder,
+        disputable: Disputable,
+        by: Principal,
+    ) -> Option<PurchaseChange> {
+        let holders = self.holders();
+        let mut known = holders.iter().filter_map(|holder| holder.part(&order.reference));
+        if known.any(|part| part.reversed_ms.is_some() || !has_terms_of(part, order)) {
+            return None;
+        }
+
+        let rest = order.amount.saturating_sub(self.recorded_of(&order.reference));
+        let (rooms, limit) = rooms_for(&holders, &order.reference, disputable);
 
         let step = |(booking, amount)| {
             Step::new(booking, by, Command::Chargeback(ChargebackOrder { amount, ..order.clone() }))
         };
-        Ok(PurchaseChange::under_one_key(parts.into_iter().map(step).collect()))
+        let steps = Vec::from_iter(spread(rest.min(limit), &rooms).into_iter().map(step));
+        (!steps.is_empty()).then(|| PurchaseChange::under_one_key(steps))
+    }
+
+    /// Returns the sum of the parts of a chargeback, whether or not it was reversed.
+    pub fn recorded_of(&self, reference: &str) -> u64 {
+        let holders = self.holders();
+        holders.iter().filter_map(|it| it.part(reference)).map(|part| part.order.amount).sum()
     }
 
     pub fn reverse_chargeback(&self, reference: &str, by: Principal) -> PurchaseChange {
@@ -91,6 +162,10 @@ impl Holder<'_> {
         movements::chargebacks(self.order).find(|part| part.order.reference == reference)
     }
 
+    fn is_full(&self) -> bool {
+        movements::chargebacks(self.order).count() >= CHARGEBACKS_MAX
+    }
+
     fn charged_back(&self) -> u64 {
         Totals::of(self.order).charged_back
     }
@@ -113,10 +188,11 @@ impl Holder<'_> {
         paid.saturating_sub(gone).min(self.credited)
     }
 
-    /// Returns the booking's share of the charge, less what the provider has paid back.
-    fn share(&self) -> u64 {
+    /// Returns the booking's disputable share of the charge.
+    fn share(&self, disputable: Disputable) -> u64 {
         let StoredOrder { booking, ledger, .. } = self.order;
         let paid_back = movements::refunds(booking)
+            .filter(|_| disputable == Disputable::Remainder)
             .filter(|refund| !refund.is_owed() && !refund.is_at_desk())
             .filter(|refund| ledger.payout(refund.number).is_none())
             .map(|refund| refund.amount);
@@ -124,15 +200,19 @@ impl Holder<'_> {
         booking.extras.charged.saturating_sub(paid_back.chain(carried_on).sum())
     }
 
-    fn room(&self) -> Room {
+    fn room(&self, disputable: Disputable) -> Room {
         let kept = self.kept();
-        let at_provider = self.share().saturating_sub(self.charged_back());
-        let has_payouts = !self.order.ledger.payouts.is_empty();
+        let left_of = |disputable| self.share(disputable).saturating_sub(self.charged_back());
+
+        // A bank knows nothing of the money that the desk has paid out.
+        let may_exceed_kept =
+            disputable == Disputable::WholeCharge || !self.order.ledger.payouts.is_empty();
+        let is_charged = self.order.extras.charged > 0;
 
         Room {
             booking: self.order.id,
-            first: if self.order.extras.charged > 0 { kept.min(at_provider) } else { kept },
-            most: if has_payouts { kept.max(at_provider) } else { kept },
+            first: if is_charged { kept.min(left_of(Disputable::Remainder)) } else { kept },
+            most: if may_exceed_kept { kept.max(left_of(disputable)) } else { kept },
         }
     }
 }
@@ -145,41 +225,28 @@ struct Room {
     most: u64,
 }
 
-/// Returns the parts of the chargeback that are not recorded yet.
-fn missing_parts(
-    holders: &[Holder<'_>],
-    order: &ChargebackOrder,
-) -> Result<Vec<(BookingId, u64)>, Refusal> {
-    let known: Vec<_> = holders.iter().filter_map(|holder| holder.part(&order.reference)).collect();
-    let recorded: u64 = known.iter().map(|part| part.order.amount).sum();
-    let rest = order.amount.saturating_sub(recorded);
+fn has_terms_of(part: &Chargeback, order: &ChargebackOrder) -> bool {
+    (&part.order.reason, part.order.void) == (&order.reason, order.void)
+}
 
-    let open = holders.iter().filter(|holder| holder.part(&order.reference).is_none());
-    let rooms: Vec<_> = open.map(|holder| holder.room()).collect();
+/// Returns the rooms of the bookings that can still take a part of a chargeback, and the most that they may take together.
+fn rooms_for(holders: &[Holder<'_>], reference: &str, disputable: Disputable) -> (Vec<Room>, u64) {
+    let open = holders.iter().filter(|holder| {
+        holder.order.state.was_sold() && !holder.is_full() && holder.part(reference).is_none()
+    });
+    let rooms: Vec<_> = open.map(|holder| holder.room(disputable)).collect();
 
     let kept: u64 = holders.iter().map(Holder::kept).sum();
     let kept = kept.saturating_sub(holders.iter().map(Holder::kept_by_others).sum());
-    let shares: u64 = holders.iter().map(Holder::share).sum();
+    let shares: u64 = holders.iter().map(|holder| holder.share(disputable)).sum();
     let at_provider = shares.saturating_sub(holders.iter().map(Holder::charged_back).sum());
-    let limit = kept.max(at_provider).min(rooms.iter().map(|room| room.most).sum());
 
-    let refusal =
-        |code, limit| Refusal { code, limit, seats: Vec::new(), detail: String::new(), at: None };
-    let is_of_another = |part: &&Chargeback| {
-        (&part.order.reason, part.order.void) != (&order.reason, order.void)
-            || (rest > 0 && (limit == 0 || part.reversed_ms.is_some()))
-    };
-    if recorded > order.amount || known.iter().any(is_of_another) {
-        return Err(refusal(ErrorCode::IdempotencyKeyReused, 0));
-    }
-    if rest > limit {
-        return Err(refusal(ErrorCode::ChargebackTooMuch, recorded + limit));
-    }
-    Ok(spread(rest, &rooms))
+    let limit = kept.max(at_provider).min(rooms.iter().map(|room| room.most).sum());
+    (rooms, limit)
 }
 
 /// Divides an amount in proportion, so that a partial chargeback reaches all tickets, as it does in a single booking.
-/// Each part depends only on what is left, so an interrupted request and its repeat arrive at the same parts.
+/// Each part depends only on what is left, so a step that is interrupted and repeated arrives at the same parts.
 fn spread(amount: u64, rooms: &[Room]) -> Vec<(BookingId, u64)> {
     let mut weights: u64 = rooms.iter().map(|room| room.first).sum();
     let mut within = amount.min(weights);

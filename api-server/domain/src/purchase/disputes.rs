@@ -6,10 +6,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rowlock_client::CLUSTER;
 use rowlock_client::types::{Chargeback, ChargebackOrder};
 
-use super::Purchase;
+use super::{Disputable, Purchase};
 use crate::movements::chargebacks;
 
 /// The parts of one chargeback, one for each booking that it has reached.
@@ -39,6 +38,13 @@ impl Purchase {
         Some(excess.first()?.order.reference.clone())
     }
 
+    /// True if at most one command brings a dispute's sum to `taken`.
+    pub fn follows_dispute_at_once(&self, dispute: &str, taken: u64) -> bool {
+        let standing = self.series(dispute).values().filter(|parts| standing(parts) > 0).count();
+        let only_rises = self.charged_back_by(dispute) <= taken;
+        self.holding_payment().count() == 1 && (only_rises || (taken, standing) == (0, 1))
+    }
+
     /// Returns the chargeback that raises a dispute's sum to `taken`, once none is in excess.
     pub fn missing_chargeback(
         &self,
@@ -62,7 +68,7 @@ impl Purchase {
     }
 
     /// Returns the whole of a chargeback that has not reached all its bookings, if those can take what is `missing`.
-    /// Another server may still be recording it, so a new reference could count that amount twice.
+    /// Before cluster version 5, another server may still be recording it, so a new reference could count that amount twice.
     fn completion(&self, parts: &[&Chargeback], missing: u64) -> Option<ChargebackOrder> {
         if has_reversal(parts) || parts.len() >= self.holding_payment().count() {
             return None;
@@ -70,7 +76,7 @@ impl Purchase {
 
         let amount = standing(parts) + missing;
         let whole = ChargebackOrder { amount, ..parts.first()?.order.clone() };
-        self.charge_back(&whole, CLUSTER.into()).is_ok().then_some(whole)
+        self.check_chargeback(&whole, Disputable::Remainder).is_ok().then_some(whole)
     }
 
     /// Returns the chargebacks of a dispute by their numbers.

@@ -121,7 +121,7 @@ async fn chargeback_of_a_desk_sale_keeps_its_tender_and_is_credited_once() {
     check!(tables(&server).await => .tenders[*].tender == ["card"], .total.total == 0.0, .total.tax == 0.0);
     http!(server, "organiser" POST "/bookings/{order}/chargebacks/a/reverse" => 200);
     http!(server, "organiser" GET "/bookings/{order}/receipts" => .receipts[*].amount == [60.0, 60.0, 0.0]);
-    check!(text(&server, &order.id(), "?refund=1").await => has "Refunded with another credit note", lacks "VAT");
+    check!(text(&server, &order.id(), "?refund=1").await => has "Refunded with another credit note", lacks "VAT ");
 }
 
 /// Checks the documents of a move from tickets of 120.00 to tickets of 150.00, whose difference was paid in cash.

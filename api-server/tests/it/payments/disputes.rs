@@ -141,9 +141,55 @@ async fn dispute_of_a_partly_refunded_charge_voids_the_rest_even_if_it_is_partly
     let paid = Paid::order().await;
     http!(paid.server, "organiser" POST ("/bookings/{}/refund", paid.bookings[0]) {"places": [0], "reason": "ill"} => 200);
 
-    for moved in [&[-16_000][..], &[-16_000], &[-16_000, 8_000]] {
+    for (moved, taken) in [(&[-16_000][..], 16_000), (&[-16_000], 16_000), (&[-16_000, 8_000], 8_000)] {
         paid.report("dp_1", moved).await;
-        paid.expect(8_000, "VOID").await;
+        paid.expect(taken, "VOID").await;
+    }
+}
+
+#[tokio::test]
+async fn p6_dispute_of_a_refunded_charge_is_in_the_reports_and_pays_a_refund_that_fails() {
+    for (paid, price) in [(Paid::order().await, 16_000_i64), (Paid::season().await, 30_000)] {
+        let Paid { psp, server, bookings } = &paid;
+        paid.refund_all().await;
+
+        paid.report("dp_1", &[-price]).await;
+        let mut reported = 0;
+        for booking in bookings {
+            let event = server.cluster.booking_now(booking.parse().unwrap()).await.event;
+            reported += server.cluster.event_money(event).await.unwrap().value.charged_back;
+        }
+        assert_eq!(reported, price.unsigned_abs());
+
+        check!(tell(server, &psp.fail_refund("re_0")).await => 200);
+        http!(server, "organiser" GET ("/bookings/{}", bookings[0]) => lacks "OWED");
+        assert_eq!(psp.refund_count(), bookings.len());
+
+        // Once the dispute is won, the buyer is due the failed refund after all.
+        paid.report("dp_1", &[-price, price]).await;
+        assert_eq!(paid.refunded(), price.unsigned_abs());
+    }
+}
+
+#[tokio::test]
+async fn dispute_reaches_all_dates_or_none_without_another_webhook() {
+    for (moved, taken) in [(&[-30_000][..], 30_000), (&[-12_000, 3_000], 9_000)] {
+        for commands in 0.. {
+            let paid = Paid::season().await;
+            paid.report("dp_1", &[-12_000]).await;
+            let webhook = paid.change("dp_1", moved);
+
+            paid.server.stop_after(commands);
+            tell(&paid.server, &webhook).await;
+            let was_interrupted = paid.server.was_interrupted();
+            paid.server.recover().await;
+
+            let expected = if commands == 0 { 12_000 } else { taken };
+            assert_eq!(paid.charged_back().await, expected, "after {commands} commands");
+            if !was_interrupted {
+                break;
+            }
+        }
     }
 }
 

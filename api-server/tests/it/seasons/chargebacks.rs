@@ -1,5 +1,6 @@
 //! Refunds of one date, while the other dates of its payment record parts of a chargeback.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use api_app::money::payment::refunds::pay_owed;
@@ -7,9 +8,11 @@ use rowlock_client::CLUSTER;
 use rowlock_client::key::request_key;
 use rowlock_client::ledger::ChargebackShift;
 use rowlock_client::refunds::BookingRefund;
-use rowlock_client::types::{Booking, BookingId};
+use rowlock_client::types::{Booking, BookingId, ChargebackOrder};
+use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
+use crate::cluster::Cluster;
 use crate::harness::{Server, cash};
 use crate::psp::Psp;
 use crate::support::seasons::Season;
@@ -74,8 +77,8 @@ async fn p6_refund_deducts_the_whole_chargeback_once_and_pays_the_rest() {
 
     disputed.refund(1).await;
     assert_eq!(disputed.refunded(), 14_000);
-    http!(server, "organiser" POST ("/bookings/{}/chargebacks", dates[0]) {"reference": "more", "amount": 101, "reason": "fraud"}
-        => 422 "chargeback-too-much", .disputable == 100.0);
+    http!(server, "organiser" POST ("/bookings/{}/chargebacks", dates[0]) {"reference": "more", "amount": 241, "reason": "fraud"}
+        => 422 "chargeback-too-much", .disputable == 240.0);
 
     disputed.reverse().await;
     assert_eq!(disputed.refunded(), 20_000);
@@ -103,6 +106,82 @@ async fn p6_interrupted_shift_ends_right_whatever_happens_next() {
             assert_eq!(disputed.refunded(), due, "{next} after {commands} commands");
         }
     }
+}
+
+#[tokio::test]
+async fn chargeback_and_its_reversal_reach_all_dates_or_none_without_a_repeat() {
+    for commands in 0.. {
+        let (_psp, server) = Server::with_stripe(false).await;
+        let ticket = Season::open(&server).await.buy("alice", &[3]).await;
+        let dates = ticket.texts("/dates/*/bookingId");
+
+        server.stop_after(commands);
+        http!(server, "organiser" POST ("/bookings/{}/chargebacks", dates[1])
+            {"reference": "case", "amount": 60, "reason": "fraud", "voidTickets": true});
+        let was_interrupted = server.was_interrupted();
+        server.recover().await;
+
+        let status = if commands == 0 { "VALID" } else { "VOID" };
+        for date in &dates {
+            http!(server, "organiser" GET "/bookings/{date}" => .tickets[*].status == [status]);
+        }
+        if !was_interrupted {
+            break;
+        }
+    }
+
+    for commands in 0.. {
+        let disputed = Disputed::new().await;
+        let Disputed { server, dates, .. } = &disputed;
+        disputed.refund(2).await;
+
+        server.stop_after(commands);
+        http!(server, "organiser" POST ("/bookings/{}/chargebacks/case/reverse", dates[0]));
+        let was_interrupted = server.was_interrupted();
+        server.recover().await;
+
+        // The refunded date had deducted the whole chargeback, which is owed again.
+        let (status, due) = if commands == 0 { ("VOID", 4_000) } else { ("VALID", 10_000) };
+        for date in &dates[..2] {
+            http!(server, "organiser" GET "/bookings/{date}" => .tickets[*].status == [status]);
+        }
+        assert_eq!(disputed.refunded(), due, "after {commands} commands");
+        if !was_interrupted {
+            break;
+        }
+    }
+}
+
+#[tokio::test]
+async fn chargeback_of_several_dates_and_its_deduction_work_before_the_upgrade_is_finalised() {
+    let psp = Psp::start().await.unwrap();
+    let cluster = Cluster::at_version(ClusterVersion::MINIMUM);
+    let server = Server::over(cluster, Arc::new(psp.client(false)));
+    let ticket = Season::open(&server).await.buy("alice", &[3]).await;
+    let dates = ticket.texts("/dates/*/bookingId").iter().map(|id| id.parse().unwrap()).collect();
+    let disputed = Disputed { psp, server, dates };
+
+    disputed.record_chargeback().await;
+    disputed.refund(2).await;
+    assert_eq!(disputed.refunded(), 4_000);
+
+    disputed.reverse().await;
+    assert_eq!(disputed.refunded(), 10_000);
+}
+
+#[tokio::test]
+async fn date_that_has_no_room_for_another_chargeback_refuses_it_before_any_date_changes() {
+    let disputed = Disputed::new().await;
+    let Disputed { server, dates, .. } = &disputed;
+    for number in 1..8 {
+        let reference = format!("cent-{number}");
+        let order = ChargebackOrder { reference, amount: 1, reason: "fee".to_owned(), void: false };
+        server.cluster.mark_chargeback(dates[2], order, CLUSTER, request_key()).await.unwrap();
+    }
+
+    http!(server, "organiser" POST ("/bookings/{}/chargebacks", dates[0]) {"reference": "rest", "amount": 200, "reason": "fraud"}
+        => 409 "chargeback-limit-reached");
+    http!(server, "organiser" GET ("/bookings/{}", dates[0]) => .chargebacks len 1);
 }
 
 #[tokio::test]

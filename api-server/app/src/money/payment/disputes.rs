@@ -1,37 +1,50 @@
 //! Brings a purchase's chargebacks to the money that its provider's disputes have taken. `api_domain::purchase` decides the
 //! commands.
 //!
+//! The provider is read first, and the operation stores its answer. So a provider that is down holds up no other change of
+//! the purchase.
+//!
 //! The code handles these failures:
 //! - Webhooks are repeated or reordered: only the provider's current amount counts.
 //! - One dispute replaces another, and is reported first: all disputes of the charge are read, and those that have
 //!   fallen make room.
 //! - A dispute changes while a slower server records its old amount: whoever has changed anything reads it again.
-//! - The server dies between two commands: the webhook is repeated, and continues from what is recorded. Until then,
-//!   `dispute_lookup` withholds a refund that would be too large.
-//! - The bank takes more than refunds have left: only the rest is recorded.
+//! - The server dies between two commands: another one finishes the operation, or before the upgrade is finalised the
+//!   repeated webhook does. Until then, `dispute_lookup` withholds a refund that would be too large.
+//! - The bookings have no room for all that the bank took: the rest is listed as unmatched money.
+//! - No webhook came, so staff have recorded the dispute under a reference of their own: the daily comparison only lists it.
 
 use api_base::problem::Problem;
+use api_domain::purchase::{Disputable, Purchase};
 use api_payments::provider::Dispute;
-use rowlock_client::types::{Booking, BookingId, ChargebackOrder};
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use rowlock_client::key::request_key;
+use rowlock_client::restores::MoneyKind;
+use rowlock_client::types::{Booking, BookingId, ChargebackOrder, OrganisationId};
 use rowlock_client::{CLUSTER, Error};
 use rowlock_proto::ErrorCode;
+use serde::{Deserialize, Serialize};
 
-use super::{chargeback_shifts, dispute_lookup};
+use super::chargeback_shifts::{self, Target};
+use super::dispute_lookup;
+use super::unmatched::{self, List, Source};
 use crate::app::App;
-use crate::money::chargebacks;
-use crate::request::Request;
+use crate::money::chargebacks::{self, StoredChargeback};
+use crate::operations::{self, Goal, Next, Origin, Run, Subject};
+use crate::purchase;
 
 /// One round records, and one finds that nothing is left to do. Only concurrent changes need more.
 const ROUNDS_MAX: usize = 6;
-/// A booking has no more chargebacks than this.
-const REVERSALS_MAX: usize = 8;
+const RECORDED_BY_STAFF_NOTE: &str = "staff may have recorded it under another reference; if not, record it as a \
+    chargeback with this one";
 
 /// Records a dispute about the charge of `booking`. After an error, its webhook must be sent again.
 pub(super) async fn record(
     app: &App,
-    request: &Request,
     booking: &Booking,
     reported: &Dispute,
+    source: Source,
 ) -> Result<(), Problem> {
     let retry = |detail: &str| {
         Problem::new(ErrorCode::PaymentProviderDown, format!("{detail}; send the webhook again"))
@@ -46,9 +59,17 @@ pub(super) async fn record(
             tracing::warn!(booking = %booking.id, %error, "reading a dispute failed");
             retry("the payment provider is not responding")
         })?;
+        let disputes = Vec::from_iter(disputes.into_iter().map(DisputedAmount::from));
 
-        if !Box::pin(follow(app, request, booking.id, &disputes)).await? {
-            // A reversal has yet to reach the dates that deducted its chargeback.
+        if source != Source::Webhook && may_be_recorded_by_staff(&purchase, reported, &disputes) {
+            let listing = list_rests(app, &purchase, &disputes, RECORDED_BY_STAFF_NOTE);
+            return Ok(Box::pin(listing).await?);
+        }
+
+        if !Box::pin(follow(app, &purchase, &disputes)).await? {
+            Box::pin(list_rests(app, &purchase, &disputes, unmatched::NO_ROOM_NOTE)).await?;
+
+            // A reversal that was not stored may have yet to reach the dates that deducted its chargeback.
             Box::pin(chargeback_shifts::shift(app, purchase)).await?;
             return Ok(());
         }
@@ -56,71 +77,185 @@ pub(super) async fn record(
     Err(retry("the dispute keeps changing"))
 }
 
+/// True if the purchase lacks the reported dispute, but has a chargeback that the provider does not know.
+fn may_be_recorded_by_staff(
+    purchase: &Purchase,
+    reported: &Dispute,
+    disputes: &[DisputedAmount],
+) -> bool {
+    let recorded = purchase.dispute_ids();
+    let mut unknown = recorded.iter().filter(|id| disputes.iter().all(|it| it.id != **id));
+    !recorded.contains(&reported.id) && unknown.any(|id| purchase.charged_back_by(id) > 0)
+}
+
+/// Lists the money that the disputes have taken beyond their chargebacks.
+async fn list_rests(
+    app: &App,
+    purchase: &Purchase,
+    disputes: &[DisputedAmount],
+    note: &str,
+) -> Result<(), Error> {
+    let mut list = List::default();
+    for dispute in disputes {
+        let rest = dispute.taken.saturating_sub(purchase.charged_back_by(&dispute.id));
+        let entry = unmatched::entry_of(purchase.named(), rest);
+        list.follow(app, entry.about(MoneyKind::Dispute, &dispute.id), note).await?;
+    }
+    Ok(())
+}
+
 /// Reverses and records chargebacks until they match `disputes`. Returns true if anything has changed.
 async fn follow(
     app: &App,
-    request: &Request,
-    id: BookingId,
-    disputes: &[Dispute],
-) -> Result<bool, Error> {
-    let mut has_changed = false;
+    purchase: &Purchase,
+    disputes: &[DisputedAmount],
+) -> Result<bool, Problem> {
+    let disputable = chargebacks::disputable(app, purchase).await?;
+    let Some(correction) = next_correction(purchase, disputes, disputable) else {
+        return Ok(false);
+    };
 
-    for dispute in disputes {
-        for _ in 0..REVERSALS_MAX {
-            let purchase = chargebacks::read(app, id).await?;
-            let Some(reference) = purchase.excess_chargeback(&dispute.id, dispute.taken) else {
-                break;
-            };
-            let reversal = purchase.reverse_chargeback(&reference, CLUSTER.into());
-            chargebacks::apply(app, id, reversal, request.step_key()).await?;
-            has_changed = true;
-        }
+    if matches!(disputes, [only] if purchase.follows_dispute_at_once(&only.id, only.taken)) {
+        return Ok(Box::pin(correct(app, purchase.named().id, correction)).await?);
     }
 
-    for dispute in disputes {
-        let purchase = chargebacks::read(app, id).await?;
-        let missing = purchase.missing_chargeback(&dispute.id, dispute.taken, &dispute.reason);
-        if let Some(order) = missing {
-            let is_first = purchase.charged_back_by(&dispute.id) == 0;
-            has_changed |= Box::pin(add(app, request, id, order, is_first)).await?;
-        }
-    }
-    Ok(has_changed)
+    let target = Target::of(app, purchase).await?;
+    let goal = FollowDisputes { target, disputes: disputes.to_vec() };
+    operations::perform(app, Origin { key: request_key(), by: CLUSTER }, goal).await
 }
 
-/// Records as much of a chargeback as is left of the payment. Returns false if the cluster accepts none of it.
-async fn add(
-    app: &App,
-    request: &Request,
-    id: BookingId,
-    mut order: ChargebackOrder,
-    is_first: bool,
-) -> Result<bool, Error> {
-    // The amount falls with each try, so the loop ends.
-    loop {
-        let marked = chargebacks::mark(app, id, &order, CLUSTER.into(), request.step_key());
-        let refusal = match Box::pin(marked).await {
-            Ok(_) => {
-                app.metrics.count_payment("charged_back");
-                return Ok(true);
-            }
-            Err(Error::Refused(refusal)) => refusal,
-            Err(error) => return Err(error),
-        };
+/// A change of all parts of one chargeback.
+#[derive(Debug, Deserialize, Serialize)]
+enum Correction {
+    Reverse(String),
+    Record(StoredChargeback),
+}
 
-        match refusal.code {
-            // Another server has just recorded another amount under this reference.
-            ErrorCode::IdempotencyKeyReused => return Ok(true),
-            ErrorCode::ChargebackTooMuch if (1..order.amount).contains(&refusal.limit) => {
-                order.amount = refusal.limit;
-            }
-            // The dispute's earlier chargebacks have taken all that was left.
-            ErrorCode::ChargebackTooMuch if !is_first => return Ok(false),
-            _ => {
-                tracing::error!(booking = %id, dispute = order.reference, %refusal,
-                    "recording a chargeback failed");
-                return Ok(false);
+/// Reversals come first, since they make room.
+fn next_correction(
+    purchase: &Purchase,
+    disputes: &[DisputedAmount],
+    disputable: Disputable,
+) -> Option<Correction> {
+    let excess = disputes.iter().find_map(|it| purchase.excess_chargeback(&it.id, it.taken));
+    if let Some(reference) = excess {
+        return Some(Correction::Reverse(reference));
+    }
+
+    let mut missing =
+        disputes.iter().filter_map(|it| purchase.missing_chargeback(&it.id, it.taken, &it.reason));
+    let fitting = missing.find(|it| purchase.charge_back(it, disputable, CLUSTER.into()).is_some());
+    fitting.map(|order| Correction::Record(order.into()))
+}
+
+/// Returns false if the cluster has refused all of a correction.
+async fn correct(app: &App, id: BookingId, correction: Correction) -> Result<bool, Error> {
+    match correction {
+        Correction::Reverse(reference) => {
+            let purchase = chargebacks::read(app, id).await?;
+            let change = purchase.reverse_chargeback(&reference, CLUSTER.into());
+            match purchase::apply(app, change, request_key()).await.failure {
+                None => Ok(true),
+                Some((_, Error::Refused(_))) => Ok(false),
+                Some((_, error)) => Err(error),
             }
         }
+        Correction::Record(chargeback) => {
+            let order = ChargebackOrder::from(chargeback);
+            let spreading = chargebacks::spread(app, id, &order, CLUSTER.into(), request_key());
+            let is_recorded = Box::pin(spreading).await? > 0;
+            if is_recorded {
+                app.metrics.count_payment("charged_back");
+            }
+            Ok(is_recorded)
+        }
+    }
+}
+
+/// A dispute as its provider has reported it.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+struct DisputedAmount {
+    id: String,
+    taken: u64,
+    reason: String,
+}
+
+impl From<Dispute> for DisputedAmount {
+    fn from(Dispute { id, taken, reason, .. }: Dispute) -> Self {
+        Self { id, taken, reason }
+    }
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct FollowDisputes {
+    target: Target,
+    disputes: Vec<DisputedAmount>,
+}
+
+#[derive(Debug, Default, Deserialize, Serialize)]
+pub(crate) struct Progress {
+    /// A correction is stored before it begins, so that all its parts get one reference, and cause one email.
+    next: Option<Correction>,
+    corrections: u32,
+}
+
+impl FollowDisputes {
+    /// A booking has eight chargebacks, each of which is recorded and reversed once. This also ends an operation whose
+    /// correction the cluster keeps refusing in part.
+    const CORRECTIONS_MAX: u32 = 16;
+
+    async fn step(&self, app: &App, progress: &mut Progress) -> Result<Next<bool>, Error> {
+        let id = self.target.booking();
+
+        let mut may_go_on = true;
+        if let Some(correction) = progress.next.take() {
+            let has_changed = Box::pin(correct(app, id, correction)).await?;
+            progress.corrections += u32::from(has_changed);
+            may_go_on = has_changed && progress.corrections < Self::CORRECTIONS_MAX;
+        }
+
+        let purchase = chargebacks::read(app, id).await?;
+        if may_go_on {
+            let disputable = chargebacks::disputable(app, &purchase).await?;
+            progress.next = next_correction(&purchase, &self.disputes, disputable);
+        }
+        if progress.next.is_some() {
+            let done = progress.corrections;
+            return Ok(Next::Continue { done, total: done + 1 });
+        }
+
+        // A reversal has yet to reach the dates that deducted its chargeback.
+        Box::pin(chargeback_shifts::send_all(app, purchase)).await?;
+
+        // Without a correction, another operation was faster, so the caller's reading is out of date too.
+        Ok(Next::Finished(may_go_on || progress.corrections > 0))
+    }
+}
+
+impl Goal for FollowDisputes {
+    const KIND: &'static str = "follow-disputes";
+    type State = Progress;
+    /// True if the chargebacks have changed since the caller read them.
+    type Outcome = bool;
+
+    fn subject(&self) -> Subject {
+        self.target.subject()
+    }
+
+    fn organisation(&self) -> Option<OrganisationId> {
+        self.target.organisation()
+    }
+
+    fn waits_for_upgrade(&self) -> bool {
+        false
+    }
+
+    fn advance<'a>(
+        &'a self,
+        progress: &'a mut Progress,
+        run: &'a Run,
+    ) -> BoxFuture<'a, Result<Next<bool>, Problem>> {
+        // An order takes a reference once, so the commands need no journal.
+        async move { Ok(Box::pin(self.step(&run.app.without_record(), progress)).await?) }.boxed()
     }
 }
