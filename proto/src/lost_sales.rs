@@ -1,17 +1,22 @@
-//! The stored list of charges whose booking a restore lost. API servers add to it, `rowctl` decides, and nodes count.
+//! The stored list of money that no booking takes: lost sales and other charges, refunds, failed refunds and disputes.
+//! API servers add to it, `rowctl` decides, and nodes count.
 //!
 //! ```text
 //!   Resolved <--rowctl--> Open --rowctl--> Refunding --paid--> Refunded
 //!                           ^---refused-------'
-//!   Open, Refunding --a booking has the charge after all--> Booked
+//!   Open, Refunding --a booking takes the money after all--> Booked
+//!   Refunded --the refund fails--> Open
+//!   Resolved, Booked --a dispute takes more--> Open
 //! ```
 //!
 //! The list is in attributes. An entry's key is its number, and its value is
-//! `state payment booking amount currency changed_ms note`.
+//! `state payment booking amount currency changed_ms note`. Unless it is a charge, `kind reference` comes first.
 //!
 //! Invariants:
 //! - Entries are numbered from 0 without gaps, and are never removed.
 //! - All pages are in slot 0, so a backup has them as of one moment.
+//! - Only charges are listed before cluster version 5. Programs of 0.3.0 can't read another entry, and would try for ever
+//!   to append under its number.
 
 use crate::ids::BookingId;
 use crate::shard::Slot;
@@ -20,6 +25,8 @@ use crate::shard::Slot;
 pub const PER_PAGE: u32 = 32;
 /// Keeps a full page within the size that attributes may have.
 pub const NOTE_BYTES_MAX: usize = 500;
+/// The providers' ids are shorter. A bank's reference that staff have typed may be longer.
+const REFERENCE_BYTES_MAX: usize = 100;
 
 /// Returns the name whose attributes are a page of the list.
 pub fn page_name(page: u32) -> [u8; 16] {
@@ -28,7 +35,32 @@ pub fn page_name(page: u32) -> [u8; 16] {
     names.find(|name| Slot::of(name).number() == 0).expect("one of 4,096 names is in each slot")
 }
 
-/// The progress of a lost sale.
+/// The kind of money that no booking takes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum MoneyKind {
+    /// A charge that has bought nothing. Only this kind can be refunded from the list.
+    Charge,
+    /// A refund that no booking has decided, such as one from the provider's dashboard.
+    Refund,
+    /// A refund that has not reached the buyer, and that no booking owes again.
+    FailedRefund,
+    /// Money that a bank has taken back, and that no booking records as a chargeback.
+    Dispute,
+}
+
+impl MoneyKind {
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Charge => "charge",
+            Self::Refund => "refund",
+            Self::FailedRefund => "failed-refund",
+            Self::Dispute => "dispute",
+        }
+    }
+}
+
+/// The progress of an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum LostSaleState {
@@ -39,7 +71,7 @@ pub enum LostSaleState {
     Refunded,
     /// An operator has settled it in another way.
     Resolved,
-    /// The customer paid the restored hold again, which took this charge.
+    /// A booking has taken the money after all, or it has come back. A charge is taken when its hold is paid again.
     Booked,
 }
 
@@ -54,28 +86,31 @@ impl LostSaleState {
         }
     }
 
-    /// Returns true if the customer is owed nothing more.
+    /// Returns true if nothing is left to do.
     pub const fn is_settled(self) -> bool {
         !matches!(self, Self::Open | Self::Refunding)
     }
 }
 
-/// A charge that no booking has.
+/// Money that no booking takes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct LostSale {
     /// Position in the list, from 0.
     pub number: u32,
+    pub kind: MoneyKind,
+    /// The id of the refund or dispute, without spaces. It is empty for a charge.
+    pub reference: String,
     pub state: LostSaleState,
     /// The provider's id, which has no spaces.
     pub payment: String,
     pub booking: BookingId,
-    /// The part of the charge that was not refunded when it was listed, in minor units.
+    /// The unmatched money in minor units. For a charge, that is the part that was not refunded when it was listed.
     pub amount: u64,
     pub currency: String,
     /// Time of the last change, in milliseconds since 1970.
     pub changed_ms: u64,
-    /// The operator's note, the provider's id of the refund, or the reason why that is not paid.
+    /// The operator's note, the provider's id of the refund, the reason why that is not paid, or advice.
     pub note: String,
 }
 
@@ -89,6 +124,8 @@ impl LostSale {
     ) -> Self {
         Self {
             number: 0,
+            kind: MoneyKind::Charge,
+            reference: String::new(),
             state: LostSaleState::Open,
             payment: payment.to_owned(),
             booking,
@@ -97,6 +134,20 @@ impl LostSale {
             changed_ms: now_ms,
             note: String::new(),
         }
+    }
+
+    /// Turns the entry of a charge into that of one of its refunds or disputes.
+    #[must_use]
+    pub fn about(self, kind: MoneyKind, reference: &str) -> Self {
+        let fitting = &reference[..reference.floor_char_boundary(REFERENCE_BYTES_MAX)];
+        let reference = fitting.replace(|it: char| it.is_whitespace() || it.is_control(), "_");
+        Self { kind, reference, ..self }
+    }
+
+    /// Returns true if both entries are about the same money, whatever their amounts.
+    pub fn is_same(&self, other: &Self) -> bool {
+        (self.kind, &self.payment, &self.reference)
+            == (other.kind, &other.payment, &other.reference)
     }
 
     /// Returns the entry in another state. The note becomes one line of at most 500 bytes.
@@ -116,17 +167,35 @@ impl LostSale {
 
     #[doc(hidden)]
     pub fn encode(&self) -> String {
-        let Self { number: _, state, payment, booking, amount, currency, changed_ms, note } = self;
-        format!("{} {payment} {booking} {amount} {currency} {changed_ms} {note}", state.as_str())
+        let Self { kind, reference, payment, booking, amount, currency, changed_ms, note, .. } =
+            self;
+        let state = self.state.as_str();
+        let text = format!("{state} {payment} {booking} {amount} {currency} {changed_ms} {note}");
+        match kind {
+            MoneyKind::Charge => text,
+            MoneyKind::Refund | MoneyKind::FailedRefund | MoneyKind::Dispute => {
+                format!("{} {reference} {text}", kind.as_str())
+            }
+        }
     }
 
     #[doc(hidden)]
     pub fn decode(key: &str, value: &str) -> Option<Self> {
         use LostSaleState::{Booked, Open, Refunded, Refunding, Resolved};
+
+        let (first, rest) = value.split_once(' ')?;
+        let named = [MoneyKind::Refund, MoneyKind::FailedRefund, MoneyKind::Dispute];
+        let (kind, (reference, value)) = match named.into_iter().find(|it| it.as_str() == first) {
+            Some(kind) => (kind, rest.split_once(' ')?),
+            None => (MoneyKind::Charge, ("", value)),
+        };
+
         let mut fields = value.splitn(7, ' ');
         let state = fields.next()?;
         Some(Self {
             number: key.parse().ok()?,
+            kind,
+            reference: reference.to_owned(),
             state: [Open, Refunding, Refunded, Resolved, Booked]
                 .into_iter()
                 .find(|it| it.as_str() == state)?,
@@ -155,6 +224,22 @@ mod tests {
         assert_eq!(open.changed(LostSaleState::Open, &"€".repeat(200), 9).note.len(), 498);
         for sale in [open, resolved] {
             assert_eq!(LostSale::decode("0", &sale.encode()), Some(sale));
+        }
+    }
+
+    #[test]
+    fn entry_of_another_kind_begins_with_that_kind_and_a_reference_without_spaces() {
+        let charge = LostSale::open("pi_1", BookingId(7), 8_000, "eur", 5);
+        let dispute = charge.clone().about(MoneyKind::Dispute, "case 7");
+        assert_eq!(
+            dispute.encode(),
+            "dispute case_7 open pi_1 bkg-00000000000000000000000007 8000 EUR 5 "
+        );
+
+        for kind in [MoneyKind::Refund, MoneyKind::FailedRefund, MoneyKind::Dispute] {
+            let entry = charge.clone().about(kind, &"€ ".repeat(60));
+            assert!(entry.reference.len() <= REFERENCE_BYTES_MAX && !entry.is_same(&charge));
+            assert_eq!(LostSale::decode("0", &entry.encode()), Some(entry));
         }
     }
 }

@@ -1,5 +1,6 @@
 //! The interface of payment providers, and the types that it is called with.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use api_base::secret::Secret;
@@ -231,6 +232,17 @@ pub struct ActivePayment {
     pub charged_for: Option<String>,
 }
 
+/// A page of the charges, refunds and disputes that have changed in some period.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct Changes {
+    /// Each change as the webhook that reports it, whether or not that was sent.
+    pub webhooks: Vec<ProviderWebhook>,
+    /// Cursor of the next page. `None` on the last page.
+    pub next: Option<String>,
+    /// True if the provider has refused one of its lists, probably for lack of a permission. An error is logged then.
+    pub is_incomplete: bool,
+}
+
 /// Refunds and chargebacks of a charge that precede a refund, in minor units.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct PriorRefunds {
@@ -325,10 +337,14 @@ impl Error {
         Self::NoResponse(Failure { status: None, detail })
     }
 
+    pub(crate) const fn is_forbidden(&self) -> bool {
+        matches!(self, Self::NoResponse(Failure { status: Some(403), .. }))
+    }
+
     /// Logs the `permission` that is missing, if the provider has forbidden a call. The error then becomes `Down`, since
     /// the provider answers: repeated webhooks would otherwise open the circuit breaker, and stop all sales.
     pub(crate) fn naming_permission(self, permission: &str) -> Self {
-        if !matches!(self, Self::NoResponse(Failure { status: Some(403), .. })) {
+        if !self.is_forbidden() {
             return self;
         }
         tracing::error!(
@@ -480,6 +496,10 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     /// `cursor`.
     fn activity<'a>(&'a self, _since_ms: u64, _cursor: &'a str) -> Answer<'a, Activity> {
         Box::pin(async { Ok(Activity::default()) })
+    }
+    /// Returns a page of the changes in a period of the last 30 days. The first page has an empty `cursor`.
+    fn changes<'a>(&'a self, _period_ms: Range<u64>, _cursor: &'a str) -> Answer<'a, Changes> {
+        Box::pin(async { Ok(Changes::default()) })
     }
     /// Returns true if `activity` would list a refund of this intent, or with `None` of any intent. Otherwise each
     /// charge has to be read.

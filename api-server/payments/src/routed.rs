@@ -2,11 +2,12 @@
 //! call about an existing payment goes to the provider that created its id. So a shop can offer both cards and PayPal,
 //! and can still finish and refund the payments of a former provider.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::provider::{
-    Activity, Answer, CardForm, Charge, Dispute, Error, FraudSignals, Intent, NewIntent, NewRefund,
+    Activity, Answer, CardForm, Changes, Charge, Dispute, Error, FraudSignals, Intent, NewIntent, NewRefund,
     Provider, ProviderWebhook, RefundSummary, WebhookError,
 };
 use crate::saga::METHOD_UNKNOWN;
@@ -63,6 +64,20 @@ impl Routed {
                 Box::pin(async { Err(Error::NoIntent(id)) })
             }
         }
+    }
+
+    /// Lists go through one provider after the other, so a cursor is a provider's name, a colon, and that provider's
+    /// cursor. Returns its index and cursor, or the beginning if no configured provider is named.
+    fn position_of<'a>(&self, cursor: &'a str) -> (usize, &'a str) {
+        let (name, cursor) = cursor.split_once(':').unwrap_or_default();
+        let position = self.all.iter().position(|provider| provider.name() == name);
+        position.map_or((0, ""), |index| (index, cursor))
+    }
+
+    /// Returns the cursor after a page of the provider at `index`, whose own next cursor is `next`.
+    fn cursor_after(&self, index: usize, next: Option<String>) -> Option<String> {
+        let (index, next) = next.map_or_else(|| (index + 1, String::new()), |next| (index, next));
+        self.all.get(index).map(|provider| format!("{}:{next}", provider.name()))
     }
 
     async fn find_across_providers(&self, request: &str, last: &str) -> Result<Vec<Intent>, Error> {
@@ -230,21 +245,23 @@ impl Provider for Routed {
         self.call_owner(intent, |owner| owner.charge_of(intent))
     }
 
-    /// Lists one provider after the other. The cursor is the provider's name, a colon, and that provider's cursor.
     fn activity<'a>(&'a self, since_ms: u64, cursor: &'a str) -> Answer<'a, Activity> {
         Box::pin(async move {
-            // The listing starts from the beginning if the cursor is empty or names no configured provider.
-            let (name, cursor) = cursor.split_once(':').unwrap_or_default();
-            let position = self.all.iter().position(|provider| provider.name() == name);
-            let (index, cursor) = position.map_or((0, ""), |index| (index, cursor));
+            let (index, cursor) = self.position_of(cursor);
             let Some(provider) = self.all.get(index) else { return Ok(Activity::default()) };
 
-            let Activity { payments, next } = provider.activity(since_ms, cursor).await?;
-            let next = match next {
-                Some(next) => Some(format!("{}:{next}", provider.name())),
-                None => self.all.get(index + 1).map(|following| format!("{}:", following.name())),
-            };
-            Ok(Activity { payments, next })
+            let page = provider.activity(since_ms, cursor).await?;
+            Ok(Activity { next: self.cursor_after(index, page.next), ..page })
+        })
+    }
+
+    fn changes<'a>(&'a self, period_ms: Range<u64>, cursor: &'a str) -> Answer<'a, Changes> {
+        Box::pin(async move {
+            let (index, cursor) = self.position_of(cursor);
+            let Some(provider) = self.all.get(index) else { return Ok(Changes::default()) };
+
+            let page = provider.changes(period_ms, cursor).await?;
+            Ok(Changes { next: self.cursor_after(index, page.next), ..page })
         })
     }
 

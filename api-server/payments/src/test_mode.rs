@@ -3,11 +3,12 @@
 //!
 //! The prefix is needed because providers tell test payments from real ones by the API key, not by their ids.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::provider::{
-    Activity, Answer, CardForm, Charge, Dispute, Error, FraudSignals, Intent, IntentChain,
+    Activity, Answer, CardForm, Changes, Charge, Dispute, Error, FraudSignals, Intent, IntentChain,
     NewIntent, NewRefund, Provider, ProviderWebhook, RefundSummary, WebhookError,
 };
 use crate::sandbox;
@@ -47,6 +48,19 @@ struct TestMode {
 impl TestMode {
     fn with_prefixed_id<'a>(&'a self, answer: Answer<'a, Intent>) -> Answer<'a, Intent> {
         Box::pin(async move { answer.await.map(prefix_intent) })
+    }
+}
+
+fn mark_webhook(webhook: ProviderWebhook) -> ProviderWebhook {
+    match webhook {
+        ProviderWebhook::Intent { id, booking, may_be_charged } => {
+            ProviderWebhook::Intent { id: add_test_prefix(id), booking, may_be_charged }
+        }
+        ProviderWebhook::Dispute(id) => ProviderWebhook::Dispute(add_test_prefix(id)),
+        ProviderWebhook::Refunds { intent, report } => {
+            ProviderWebhook::Refunds { intent: add_test_prefix(intent), report }
+        }
+        ProviderWebhook::Other => ProviderWebhook::Other,
     }
 }
 
@@ -144,16 +158,7 @@ impl Provider for TestMode {
         body: &[u8],
         now_s: u64,
     ) -> Result<ProviderWebhook, WebhookError> {
-        self.inner.parse_webhook(of, signature, body, now_s).map(|webhook| match webhook {
-            ProviderWebhook::Intent { id, booking, may_be_charged } => {
-                ProviderWebhook::Intent { id: add_test_prefix(id), booking, may_be_charged }
-            }
-            ProviderWebhook::Dispute(id) => ProviderWebhook::Dispute(add_test_prefix(id)),
-            ProviderWebhook::Refunds { intent, report } => {
-                ProviderWebhook::Refunds { intent: add_test_prefix(intent), report }
-            }
-            ProviderWebhook::Other => ProviderWebhook::Other,
-        })
+        self.inner.parse_webhook(of, signature, body, now_s).map(mark_webhook)
     }
     fn dispute<'a>(&'a self, dispute: &'a str) -> Answer<'a, Dispute> {
         let found = self.inner.dispute(strip_test_prefix(dispute));
@@ -182,6 +187,12 @@ impl Provider for TestMode {
                 payment.intent = add_test_prefix(std::mem::take(&mut payment.intent));
             }
             Ok(page)
+        })
+    }
+    fn changes<'a>(&'a self, period_ms: Range<u64>, cursor: &'a str) -> Answer<'a, Changes> {
+        Box::pin(async move {
+            let page = self.inner.changes(period_ms, cursor).await?;
+            Ok(Changes { webhooks: page.webhooks.into_iter().map(mark_webhook).collect(), ..page })
         })
     }
     fn lists_refunds(&self, intent: Option<&str>) -> bool {

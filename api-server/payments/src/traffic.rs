@@ -42,6 +42,8 @@ pub enum Work {
     /// The comparison of payments after a restore.
     Restore,
     LostSale,
+    /// The daily comparison of payments.
+    Comparison,
 }
 
 impl Work {
@@ -54,6 +56,7 @@ impl Work {
             Self::Webhook => "webhook",
             Self::Restore => "restore",
             Self::LostSale => "lost_sale",
+            Self::Comparison => "comparison",
         }
     }
 }

@@ -1,5 +1,5 @@
-//! An operator's decisions about charges whose booking is lost. API servers pay the refunds, since only they
-//! have the provider's keys.
+//! An operator's decisions about money that no booking takes, such as a charge whose booking is lost. API servers pay
+//! the refunds, since only they have the provider's keys.
 //!
 //! The code handles these failures:
 //! - One name is wrong, or one sale was decided otherwise: nothing is changed.
@@ -13,8 +13,8 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use rowlock_client::key::request_key;
 use rowlock_client::plan::money;
-use rowlock_client::restores::LostSale;
 use rowlock_client::restores::LostSaleState::{self, Open, Refunded, Refunding, Resolved};
+use rowlock_client::restores::{LostSale, MoneyKind};
 use rowlock_client::types::{Event, ShardId};
 use rowlock_client::{CLUSTER, Client, Error};
 use rowlock_cluster_base::context::Context;
@@ -86,6 +86,13 @@ impl List {
         Ok(self)
     }
 
+    /// Keeps only the charges, since nothing else can be refunded.
+    #[must_use]
+    pub fn only_charges(mut self) -> Self {
+        self.sales.retain(|it| it.kind == MoneyKind::Charge);
+        self
+    }
+
     /// Returns the purchase of each sale, in their order.
     pub async fn purchases(&self) -> anyhow::Result<Vec<Purchase>> {
         if self.sales.is_empty() {
@@ -137,7 +144,7 @@ impl List {
         }
         let now_ms = u64::try_from(jiff::Timestamp::now().as_millisecond())?;
         for sale in self.due(to)? {
-            if to == Resolved {
+            if to == Resolved && sale.kind == MoneyKind::Charge {
                 match self.client.release(sale.booking, CLUSTER, request_key()).await {
                     // Most bookings are lost with their holds.
                     Ok(_) | Err(Error::Refused(_)) => {}
@@ -205,25 +212,47 @@ pub fn can_be_of_event(sale: &LostSale, created_ms: u64, currency: &str) -> bool
     created_ms <= sale.changed_ms && currency.eq_ignore_ascii_case(&sale.currency)
 }
 
-/// Returns the number of the one sale with this payment, booking id or reference.
+/// Returns the id that names an entry: the provider's id of a refund or dispute, or else that of the payment.
+pub fn id_of(sale: &LostSale) -> &str {
+    if sale.kind == MoneyKind::Charge { &sale.payment } else { &sale.reference }
+}
+
+/// Returns the number of the one entry with this id, payment, booking id or reference.
 pub fn find(sales: &[LostSale], name: &str) -> anyhow::Result<u32> {
     let (id, reference) = (name.parse().ok(), name.parse().ok());
     let is_named = |it: &&LostSale| {
-        it.payment == name || id == Some(it.booking) || reference == Some(it.booking.reference())
+        id_of(it) == name
+            || it.payment == name
+            || id == Some(it.booking)
+            || reference == Some(it.booking.reference())
     };
-    let mut found = sales.iter().filter(is_named);
-    let Some(sale) = found.next() else {
-        usage!("{name:?} names no lost sale; see `rowctl lost-sale list --all`");
+    let mut found = Vec::from_iter(sales.iter().filter(is_named));
+
+    // A payment or booking stands for its charge, and a refund that has failed for that failure.
+    let is_meant = |it: &&LostSale| {
+        it.kind == MoneyKind::Charge || (it.kind == MoneyKind::FailedRefund && it.reference == name)
     };
-    if found.next().is_some() {
-        usage!("{name} has several charges; name one by its payment");
+    if found.iter().any(is_meant) {
+        found.retain(is_meant);
     }
+
+    let [sale] = found.as_slice() else {
+        if found.is_empty() {
+            usage!("{name:?} names no lost sale; see `rowctl lost-sale list --all`");
+        }
+        usage!("{name} has several entries; name one by its payment, refund or dispute");
+    };
     Ok(sale.number)
 }
 
 /// Returns false if the sale has this decision already, and fails if it has another.
 pub fn is_due(sale: &LostSale, to: LostSaleState) -> anyhow::Result<bool> {
-    let payment = &sale.payment;
+    let payment = id_of(sale);
+    if to == Refunding && sale.kind != MoneyKind::Charge {
+        let kind = sale.kind.as_str();
+        bail!("{payment} is a {kind}, not a charge; settle it, and run `rowctl lost-sale resolve {payment}`");
+    }
+
     match (sale.state, to) {
         (Open, Refunding | Resolved) | (Resolved, Open) => Ok(true),
         (from, _) if from == to || (from, to) == (Refunded, Refunding) => Ok(false),

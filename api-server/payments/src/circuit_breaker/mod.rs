@@ -4,6 +4,7 @@
 mod failures;
 mod state;
 
+use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -13,7 +14,7 @@ use self::failures::Failures;
 use self::state::Breaker;
 use crate::call_timeout;
 use crate::provider::{
-    Activity, Answer, CardForm, Charge, Dispute, Error, FraudSignals, Intent, IntentChain,
+    Activity, Answer, CardForm, Changes, Charge, Dispute, Error, FraudSignals, Intent, IntentChain,
     NewIntent, NewRefund, Provider, ProviderWebhook, RefundSummary, WebhookError,
 };
 use crate::traffic::Traffic;
@@ -186,6 +187,10 @@ impl Provider for CircuitBreaker {
     fn activity<'a>(&'a self, since_ms: u64, cursor: &'a str) -> Answer<'a, Activity> {
         // This call bypasses the breaker, because a slow report must not stop payments.
         self.inner.activity(since_ms, cursor)
+    }
+    fn changes<'a>(&'a self, period_ms: Range<u64>, cursor: &'a str) -> Answer<'a, Changes> {
+        // This is a report too.
+        self.inner.changes(period_ms, cursor)
     }
     fn lists_refunds(&self, intent: Option<&str>) -> bool {
         self.inner.lists_refunds(intent)

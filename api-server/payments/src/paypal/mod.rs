@@ -15,9 +15,10 @@
 //! - PayPal limits the number and the time of a capture's refunds, so it is not offered for every order
 //!   ([`OrderLimits`]).
 //! - Refunds and disputes name their capture, so their order is looked up by the capture's id.
-//! - Only the transaction search lists payments. It needs a permission and lags by up to three hours, so it is used to
-//!   find charges, and refunds are read from each order.
+//! - Only the transaction search lists payments. It needs a permission and lags by up to three hours, so after a
+//!   restore it is used to find charges, and refunds are read from each order.
 
+mod changes;
 mod custom_id;
 mod dispute;
 mod event;
@@ -26,6 +27,7 @@ mod signature;
 mod wire;
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use api_base::outbound::Outbound;
@@ -47,7 +49,7 @@ use self::signature::SignatureHeaders;
 pub use self::wire::METHOD;
 use self::wire::{Capture, Part, Report, Token, WireOrder};
 use crate::provider::{
-    ActivePayment, Activity, Answer, Charge, Dispute, Error, Intent, IntentChain, IntentState,
+    ActivePayment, Activity, Answer, Changes, Charge, Dispute, Error, Intent, IntentChain, IntentState,
     NewIntent, NewRefund, Provider, ProviderWebhook, RefundSummary, WebhookError,
 };
 use crate::refund_plan::Next;
@@ -311,7 +313,18 @@ impl PayPal {
         }
     }
 
-    /// Returns a page of the transaction search. A cursor is the start of a period, a colon, and a page's number.
+    /// Returns a page of the transactions in a period of at most 31 days. Pages count from 1.
+    async fn search_transactions(&self, period_ms: Range<u64>, page: u32) -> Result<Report, Error> {
+        let date = |ms: u64| time::rfc3339(ms - ms % 1_000);
+        let path = format!(
+            "/v1/reporting/transactions?start_date={}&end_date={}&page_size=100&page={page}",
+            date(period_ms.start),
+            date(period_ms.end.min(time::now_ms())),
+        );
+        self.call(SEARCH_TRANSACTIONS, &path, None, None, "").await
+    }
+
+    /// Returns a page of the captures since a time. A cursor is the start of a period, a colon, and a page's number.
     async fn search_captures(&self, since_ms: u64, cursor: &str) -> Result<Activity, Error> {
         let position =
             cursor.split_once(':').and_then(|(ms, page)| ms.parse().ok().zip(page.parse().ok()));
@@ -319,14 +332,7 @@ impl PayPal {
         let period_end_ms = start_ms.saturating_add(SEARCH_PERIOD_MS);
         let now_ms = time::now_ms();
 
-        let date = |ms: u64| time::rfc3339(ms - ms % 1_000);
-        let path = format!(
-            "/v1/reporting/transactions?start_date={}&end_date={}&page_size=100&page={page}",
-            date(start_ms),
-            date(period_end_ms.min(now_ms)),
-        );
-
-        let report: Report = match self.call(SEARCH_TRANSACTIONS, &path, None, None, "").await {
+        let report = match self.search_transactions(start_ms..period_end_ms, page).await {
             Ok(report) => report,
             Err(error) if wire::is_transient(&error) => return Err(error),
             Err(error) => {
@@ -572,6 +578,10 @@ impl Provider for PayPal {
 
     fn activity<'a>(&'a self, since_ms: u64, cursor: &'a str) -> Answer<'a, Activity> {
         Box::pin(self.search_captures(since_ms, cursor))
+    }
+
+    fn changes<'a>(&'a self, period_ms: Range<u64>, cursor: &'a str) -> Answer<'a, Changes> {
+        Box::pin(self.fetch_changes(period_ms, cursor))
     }
 
     fn lists_refunds(&self, _intent: Option<&str>) -> bool {

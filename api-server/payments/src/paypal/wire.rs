@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 
 use super::custom_id;
 use crate::provider::{
-    Action, Charge, Entry, Error, Intent, IntentState, NewIntent, RefundSummary,
+    Action, Charge, Entry, Error, Intent, IntentState, NewIntent, ProviderWebhook, RefundReport,
+    RefundSummary,
 };
 use crate::saga::NOT_CHARGEABLE;
 
@@ -121,9 +122,35 @@ struct Transaction {
     transaction_id: String,
     #[serde(default)]
     transaction_event_code: String,
+    #[serde(default)]
+    transaction_status: String,
+    /// For a refund or a reversal, the id of its capture.
+    #[serde(default)]
+    paypal_reference_id: String,
+}
+
+impl Transaction {
+    /// The event codes of payments begin with `T00`, and those of refunds and reversals with `T11`.
+    fn into_webhook(self) -> Option<ProviderWebhook> {
+        let id = self.transaction_id;
+        if self.transaction_event_code.starts_with("T00") {
+            return Some(ProviderWebhook::Intent { id, booking: String::new(), may_be_charged: true });
+        }
+        if !self.transaction_event_code.starts_with("T11") || self.paypal_reference_id.is_empty() {
+            return None;
+        }
+
+        let is_denied_or_reversed = ["D", "V"].contains(&self.transaction_status.as_str());
+        let report = is_denied_or_reversed.then_some(RefundReport::Failed { id });
+        Some(ProviderWebhook::Refunds { intent: self.paypal_reference_id, report })
+    }
 }
 
 impl Report {
+    pub(super) fn into_webhooks(self) -> impl Iterator<Item = ProviderWebhook> {
+        self.transaction_details.into_iter().filter_map(|it| it.transaction_info.into_webhook())
+    }
+
     /// Returns the ids of the captures. The event codes of payments begin with `T00`.
     pub(super) fn into_captures(self) -> impl Iterator<Item = String> {
         self.transaction_details

@@ -20,6 +20,7 @@
 //! - Some currencies are counted in another unit (`units`).
 //! - Stripe returns an error when an intent that has ended is cancelled or confirmed. The intent is then read instead.
 
+mod changes;
 mod dispute;
 mod event;
 mod hourly_keys;
@@ -27,6 +28,7 @@ pub mod signature;
 mod units;
 pub mod wire;
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -43,7 +45,7 @@ use tokio::time::Instant;
 use self::dispute::WireDispute;
 use self::wire::{List, Paid, PaymentIntent, Refund};
 use crate::provider::{
-    ActivePayment, Activity, Answer, CardForm, Charge, Dispute, Error, FraudSignals, Intent,
+    ActivePayment, Activity, Answer, CardForm, Changes, Charge, Dispute, Error, FraudSignals, Intent,
     IntentChain, IntentState, NewIntent, NewRefund, Provider, ProviderWebhook, RefundSummary,
     WebhookError,
 };
@@ -690,6 +692,10 @@ impl Provider for Stripe {
 
     fn activity<'a>(&'a self, since_ms: u64, cursor: &'a str) -> Answer<'a, Activity> {
         Box::pin(self.fetch_activity(since_ms, cursor))
+    }
+
+    fn changes<'a>(&'a self, period_ms: Range<u64>, cursor: &'a str) -> Answer<'a, Changes> {
+        Box::pin(self.fetch_changes(period_ms, cursor))
     }
 
     fn refund_summary<'a>(&'a self, intent: &'a str) -> Answer<'a, RefundSummary> {

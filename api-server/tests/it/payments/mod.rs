@@ -19,4 +19,5 @@ mod reported_issues;
 mod slow_provider;
 mod stripe;
 pub(crate) mod three_d_secure;
+mod unmatched_money;
 mod whole_units;

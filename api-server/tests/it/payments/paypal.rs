@@ -139,6 +139,7 @@ impl Fake {
             .route("/v2/payments/captures/{id}", get(capture))
             .route("/v2/payments/captures/{id}/refund", post(refund))
             .route("/v1/reporting/transactions", get(search))
+            .route("/v1/customer/disputes", get(list_disputes))
             .route("/v1/customer/disputes/{id}", get(dispute))
             .with_state(fake.clone());
         tokio::spawn(async move { axum::serve(listener, router).await.unwrap() });
@@ -243,7 +244,7 @@ impl Fake {
     }
 }
 
-/// Lists the captures, one on each page.
+/// Lists the captures and then their refunds, one on each page.
 async fn search(State(fake): State<Fake>, RawQuery(query): RawQuery) -> Response {
     let query = query.unwrap();
     let query: BTreeMap<_, _> = query.split('&').filter_map(|it| it.split_once('=')).collect();
@@ -254,7 +255,15 @@ async fn search(State(fake): State<Fake>, RawQuery(query): RawQuery) -> Response
     let books = fake.books.lock().unwrap();
     let captured = books.orders.iter().enumerate().filter(|(_, order)| order.captured);
     let info = |(number, _)| json!({"transaction_id": format!("C{number}"), "transaction_event_code": "T0006"});
-    let all: Vec<Value> = captured.map(|it| json!({"transaction_info": info(it)})).collect();
+    let refunds = books.orders.iter().enumerate().flat_map(|(number, order)| {
+        order.refunds.iter().map(move |refund| {
+            let status = if refund["status"] == "FAILED" { "D" } else { "S" };
+            json!({"transaction_id": refund["id"], "transaction_event_code": "T1107",
+                "transaction_status": status, "paypal_reference_id": format!("C{number}")})
+        })
+    });
+    let all = captured.map(info).chain(refunds);
+    let all: Vec<Value> = all.map(|info| json!({"transaction_info": info})).collect();
     let page: Vec<_> =
         all.iter().skip(query["page"].parse::<usize>().unwrap() - 1).take(1).collect();
     told((200, json!({"transaction_details": page, "total_pages": all.len()})))
@@ -310,6 +319,21 @@ async fn capture(State(fake): State<Fake>, Path(id): Path<String>) -> Response {
     let known = books.orders.get(number).filter(|order| order.captured && id.starts_with('C'));
     let ids = json!({"related_ids": {"order_id": format!("O{number}")}});
     told(known.map_or_else(nothing, |_| (200, json!({"id": id, "supplementary_data": ids}))))
+}
+
+/// Lists the disputes on a second page, behind one that PayPal does not know.
+async fn list_disputes(State(fake): State<Fake>, RawQuery(query): RawQuery) -> Response {
+    let books = fake.books.lock().unwrap();
+    if books.forbids_disputes {
+        return told((403, json!({"name": "NOT_AUTHORIZED"})));
+    }
+    if query.unwrap().starts_with("update_time_after=") {
+        let href = format!("{}/v1/customer/disputes?next_page_token=2", fake.url);
+        let links = json!([{"rel": "next", "href": href}]);
+        return told((200, json!({"items": [{"dispute_id": "PP-D-404"}], "links": links})));
+    }
+    let items = Vec::from_iter(books.disputes.keys().map(|id| json!({"dispute_id": id})));
+    told((200, json!({"items": items})))
 }
 
 async fn dispute(State(fake): State<Fake>, Path(id): Path<String>) -> Response {

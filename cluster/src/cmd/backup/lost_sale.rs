@@ -1,9 +1,9 @@
-//! `rowctl lost-sale`: charges whose booking is lost.
+//! `rowctl lost-sale`: money that no booking takes, such as a charge whose booking is lost.
 
 use jiff::Timestamp;
-use rowlock_client::restores::{LostSale, LostSaleState};
+use rowlock_client::restores::{LostSale, LostSaleState, MoneyKind};
 use rowlock_cluster_admin::diagnosis::printable;
-use rowlock_cluster_admin::lost_sales::{List, Purchase, amount};
+use rowlock_cluster_admin::lost_sales::{List, Purchase, amount, id_of};
 use rowlock_cluster_backup::time::from_ms;
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::hall_clock::HallClock;
@@ -20,7 +20,7 @@ pub struct Args {
 
 #[derive(Clone, Debug, clap::Subcommand)]
 enum Action {
-    /// List the charges that are not settled. Exits with 1 if there are any, or if the list is not complete yet.
+    /// List the charges, refunds and disputes that are not settled. Exits with 1 if there are any, or if the list is not complete yet.
     List {
         /// Also list the settled ones.
         #[arg(long)]
@@ -45,7 +45,7 @@ enum Action {
         #[arg(long, short)]
         yes: bool,
     },
-    /// Tick charges off without a refund, for example after giving the customer new tickets.
+    /// Tick entries off without a refund, for example after giving the customer new tickets.
     ///
     /// If the cluster still has the hold of such a sale, it is released.
     Resolve {
@@ -60,7 +60,7 @@ enum Action {
     },
     /// Undo `resolve`.
     Reopen {
-        /// The provider's ids of payments, or booking references or ids.
+        /// The provider's ids of payments, refunds or disputes, or booking references or ids.
         #[arg(value_name = "SALE", required = true)]
         names: Vec<String>,
     },
@@ -69,10 +69,10 @@ enum Action {
 #[derive(Clone, Debug, clap::Args)]
 #[group(required = true, multiple = false)]
 struct Selection {
-    /// The provider's ids of payments, or booking references or ids.
+    /// The provider's ids of payments, refunds or disputes, or booking references or ids.
     #[arg(value_name = "SALE")]
     names: Vec<String>,
-    /// All charges that are not settled.
+    /// All entries that are not settled. A refund takes only the charges.
     #[arg(long)]
     all: bool,
 }
@@ -83,10 +83,14 @@ pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Resu
         Action::List { all: true } => list,
         Action::List { all: false } => list.select(&[])?,
         Action::Search { since } => list.search(*since).await?.select(&[])?,
-        Action::Refund { sales, yes } => list.select(&sales.names)?.refund(context, *yes).await?,
+        Action::Refund { sales, yes } => {
+            let list = if sales.all { list.only_charges() } else { list };
+            list.select(&sales.names)?.refund(context, *yes).await?
+        }
         Action::Resolve { sales, note, yes } => {
             if sales.all {
-                let warning = "all open charges are kept without a refund, and their holds are released for good";
+                let warning = "all open charges are kept without a refund, and their holds are released for good. All \
+                    open refunds and disputes are ticked off too";
                 context.reporter.confirm(warning, "Resolve them all?", *yes)?;
             }
 
@@ -120,6 +124,8 @@ pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Resu
 fn fields(sale: &LostSale, purchase: &Purchase) -> Value {
     let event = purchase.event.as_ref();
     json!({
+        "kind": sale.kind.as_str(),
+        "id": id_of(sale),
         "payment": sale.payment,
         "booking": sale.booking.to_string(),
         "reference": sale.booking.reference().to_string(),
@@ -142,8 +148,13 @@ fn text(list: &List, purchases: &[Purchase]) -> String {
             printable(&format!("{}, {start}", event.spec.name))
         });
         let seats = (!places.is_empty()).then(|| printable(&places.join("; ")));
+        let kind = match it.kind {
+            MoneyKind::Charge => it.kind.as_str().to_owned(),
+            kind => printable(&format!("{} {}", kind.as_str(), it.reference)),
+        };
         row![
             it.payment,
+            kind,
             it.booking.reference(),
             amount(it.amount, &it.currency),
             or_dash(event),
@@ -154,13 +165,20 @@ fn text(list: &List, purchases: &[Purchase]) -> String {
     });
     let mut text = match list.sales.is_empty() {
         true => "No lost sale is open.".to_owned(),
-        false => {
-            table(&["PAYMENT", "REFERENCE", "AMOUNT", "EVENT", "SEATS", "STATE", "NOTE"], rows)
-        }
+        false => table(
+            &["PAYMENT", "KIND", "REFERENCE", "AMOUNT", "EVENT", "SEATS", "STATE", "NOTE"],
+            rows,
+        ),
     };
-    let has = |state| list.sales.iter().any(|it| it.state == state);
+
+    let is_charge = |sale: &LostSale| sale.kind == MoneyKind::Charge;
+    if list.sales.iter().any(|it| !is_charge(it) && it.state == LostSaleState::Open) {
+        text += "\n\nSettle each open refund or dispute as its note says, and tick it off with `rowctl lost-sale resolve ID`.";
+    }
+
+    let has = |state| list.sales.iter().any(|it| is_charge(it) && it.state == state);
     if has(LostSaleState::Open) {
-        text += "\n\nSettle the open ones with `rowctl lost-sale refund` or `rowctl lost-sale resolve`.";
+        text += "\n\nSettle the open charges with `rowctl lost-sale refund` or `rowctl lost-sale resolve`.";
         text += "\nFind each customer by the payment: the reference may name another order by now.";
     }
     if has(LostSaleState::Open) && purchases.iter().any(|it| it.places.is_empty()) {

@@ -2,7 +2,7 @@
 //!
 //! A restore registers the consumer `restore-MOMENT` in each shard. The server that has its lease reads the provider's
 //! charges and refunds since the earliest moment, records lost refunds (`lost_refunds`), lists charges that no booking
-//! has (`lost_sales`), and unregisters the consumer. It starts no refund for a lost charge.
+//! has (`unmatched`), and unregisters the consumer. It starts no refund for a lost charge.
 //!
 //! `rowctl lost-sale search` asks for the same in a running cluster, with the consumer `restore-MOMENT-REQUESTED` in the
 //! first shard. A lost booking's number may be in use again there, so bookings are found only by their whole id.
@@ -35,7 +35,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use rowlock_client::consumers::Consumer;
 use rowlock_client::key::request_key;
-use rowlock_client::restores::LostSale;
+use rowlock_client::restores::{LostSale, LostSaleState};
 use rowlock_client::types::{Booking, BookingId, BookingState, EventId, ShardId};
 use rowlock_client::{Answered, CLUSTER, Error};
 use rowlock_facts::attributes::Patch;
@@ -46,12 +46,13 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::lost_refunds::{self, Outcome};
-use super::lost_sales::{Listed, find_booking, has_charge};
+use super::lost_sales::{find_booking, has_charge};
 use super::ownership::is_foreign;
 use super::paid::{is_already_paid, is_in_payment};
 use super::quota;
 use super::reconcile::{consumer_with_more_providers, reconcile_booking};
 use super::shares::Shares;
+use super::unmatched::{self, List};
 use crate::app::App;
 use crate::app::supervisor::supervise;
 
@@ -207,7 +208,7 @@ async fn until_markers_may_differ(app: &App, interval: Duration) {
     tokio::time::timeout(app.fleet.poll_interval(interval), reported).await.ok();
 }
 
-async fn has_marker(app: &App) -> bool {
+pub(super) async fn has_marker(app: &App) -> bool {
     let Ok(consumers) = app.inventory.consumers(ShardId(0)).await else { return false };
     consumers.value.into_iter().any(|consumer| Marker::of(ShardId(0), consumer).is_some())
 }
@@ -352,7 +353,7 @@ impl Turn<'_> {
 
     async fn work(&mut self, saved: &mut Progress) -> Result<(), Failure> {
         let (app, Marker { since_ms, shard, consumer, .. }) = (self.app, self.marker);
-        let (since, mut listed) = (time::rfc3339(*since_ms), Listed::default());
+        let (since, mut listed) = (time::rfc3339(*since_ms), List::default());
         let (mut progress, mut logged) = (saved.clone(), Instant::now());
         tracing::info!(
             since,
@@ -471,14 +472,14 @@ pub(super) async fn check_late_charge(app: &App, intent: String) -> Result<(), F
     if let Some(since_ms) = restored_ms.max(searched_ms)
         && time::now(now).ms() < since_ms + LATE_CHARGE_MS_MAX
     {
-        compare_intent(app, &mut Listed::default(), &intent, since_ms).await?;
+        compare_intent(app, &mut List::default(), &intent, since_ms).await?;
     }
     Ok(())
 }
 
 async fn compare_payment(
     app: &App,
-    listed: &mut Listed,
+    listed: &mut List,
     payment: &ActivePayment,
     since_ms: u64,
 ) -> Result<Outcome, Failure> {
@@ -494,7 +495,7 @@ async fn compare_payment(
 
 async fn compare_intent(
     app: &App,
-    listed: &mut Listed,
+    listed: &mut List,
     id: &str,
     since_ms: u64,
 ) -> Result<Outcome, Failure> {
@@ -526,6 +527,9 @@ async fn compare_intent(
             for booking in Shares::read(app, &found).await?.others.into_iter().chain([found]) {
                 outcome = outcome.max(lost_refunds::record(app, booking, &charge, since_ms).await?);
             }
+            if outcome == Outcome::Unresolved {
+                Box::pin(unmatched::refunds::compare(app, booking, &charge)).await?;
+            }
             outcome
         }
         found => report_lost_charge(app, listed, (booking, found), &intent.id, &charge).await?,
@@ -537,7 +541,7 @@ async fn compare_intent(
 /// Lists a charge that no booking has, unless it was refunded in full.
 async fn report_lost_charge(
     app: &App,
-    listed: &mut Listed,
+    listed: &mut List,
     (id, found): (BookingId, Option<Booking>),
     intent: &str,
     charge: &Charge,
@@ -549,14 +553,19 @@ async fn report_lost_charge(
             Err(error) => return Err(error),
         }
     }
-    if refunded >= charge.amount {
-        listed.note_refund(app, intent).await?;
+
+    let left = charge.amount.saturating_sub(refunded);
+    let sale = LostSale::open(intent, id, left, &charge.currency, time::now_ms());
+    if left == 0 {
+        // The entry may be open in the backup, although its charge was refunded since.
+        let known = listed.find(app, &sale).await?;
+        if let Some(open) = known.filter(|it| it.state == LostSaleState::Open) {
+            unmatched::store(app, &open, LostSaleState::Refunded, "refunded earlier").await?;
+        }
         return Ok(Outcome::Agrees);
     }
     tracing::error!(intent, booking = %id, reference = %id.reference(), amount = charge.amount, refunded,
         currency = charge.currency, "the restore lost the sale of a charge");
-    let sale =
-        LostSale::open(intent, id, charge.amount - refunded, &charge.currency, time::now_ms());
     listed.add(app, sale).await?;
     Ok(Outcome::Unresolved)
 }

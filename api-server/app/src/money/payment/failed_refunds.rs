@@ -13,7 +13,7 @@
 //!   so the cluster refuses them.
 //! - Several bookings share the charge: only the one that has the refund owes it again.
 //! - A chargeback has come since the settlement: the cluster cuts the refund.
-//! - The cluster takes no more failures of this refund: the refund stays settled, and is marked for staff to pay.
+//! - The cluster takes no more failures of this refund: the refund stays settled, and is marked and listed for staff.
 //! - Staff may have paid such a refund: it is never made owed again. Nor is one that the webhook does not name, since
 //!   stored bookings may have failed refunds that were left to staff without a mark.
 #![expect(clippy::disallowed_methods, reason = "records what a provider has not paid")]
@@ -68,6 +68,17 @@ fn settled_by<'a>(booking: &'a Booking, entry: &Entry) -> Option<(u32, &'a str)>
     Some((refund.number, stored.reference.as_str()))
 }
 
+/// A slow server may have settled a refund with the failed attempt, after another had paid it anew.
+fn is_paid_anew(charge: &Charge, failed: &Entry, reference: &str) -> bool {
+    let mut effective = charge.refunds.iter().filter(|entry| entry.is_effective);
+    effective.any(|entry| entry.name == failed.name && !is_paid_by(reference, entry))
+}
+
+/// True if the booking shows a refund as paid by `failed`, and nothing else has paid it.
+pub(super) fn is_left_unpaid(booking: &Booking, charge: &Charge, failed: &Entry) -> bool {
+    settled_by(booking, failed).is_some_and(|(_, paid)| !is_paid_anew(charge, failed, paid))
+}
+
 /// Returns the number and amount of the owed refund that is requested under `name`.
 fn owed_under(booking: &Booking, name: &str) -> Option<(u32, u64)> {
     if booking.owes_late() {
@@ -99,11 +110,7 @@ async fn owe_again(
         return Ok(());
     }
 
-    // A slow server may have settled the refund with the failed attempt, after another had paid it anew.
-    let is_paid_anew = charge.refunds.iter().any(|entry| {
-        entry.is_effective && entry.name == failed.name && !is_paid_by(reference, entry)
-    });
-    if is_paid_anew {
+    if is_paid_anew(charge, failed, reference) {
         return Ok(());
     }
 

@@ -1,9 +1,8 @@
-//! Lists the charges whose booking is lost, and pays the refunds that operators ask for with `rowctl lost-sale`.
-//! `rowlock_proto::lost_sales` has the states. The server that reconciles the first shard pays the refunds, but any number
-//! of servers may do each step at once.
+//! Works on the list of unmatched money: pays the refunds that operators ask for with `rowctl lost-sale`, and settles the
+//! entries that a booking has taken since. `unmatched` writes the list. The server that reconciles the first shard does
+//! this work, but any number of servers may do each step at once.
 //!
 //! The code handles these failures:
-//! - A charge is found twice, or by two servers: an entry is appended only by a server that has read all before it.
 //! - The provider's answer is lost, two servers pay, or the list is restored: there is one key for the charge, and the
 //!   provider is asked only for what is left of it. The same holds after a refund in its dashboard.
 //! - The provider refuses: the entry is open again, with the reason. If it only accepts, the entry stays until it pays.
@@ -16,13 +15,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use api_base::time;
-use api_payments::provider::{self, NewRefund};
+use api_payments::provider::{self, NewRefund, with_timeout};
 use api_payments::traffic::Work;
 use futures_util::FutureExt as _;
 use rowlock_client::key::request_key;
-use rowlock_client::restores::LostSale;
 use rowlock_client::restores::LostSaleState::{self, Booked, Open, Refunded, Refunding};
+use rowlock_client::restores::{LostSale, MoneyKind};
 use rowlock_client::types::{Booking, BookingId, BookingState, ShardId};
 use rowlock_client::{CLUSTER, Error};
 use rowlock_facts::attributes::Patch;
@@ -33,7 +31,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::quota;
 use super::reconcile::consumer_with_more_providers;
-use super::refunds::{ask_provider, whole_refund};
+use super::refunds::{ask_provider, decided_total, whole_refund};
+use super::unmatched::{self, read, store};
 use crate::app::App;
 use crate::app::supervisor::supervise;
 
@@ -42,52 +41,6 @@ const POLL: Duration = Duration::from_secs(1);
 const IDLE_POLL: Duration = Duration::from_secs(10);
 /// An entry that has not changed is checked again after this many polls.
 const POLLS_PER_RETRY: u32 = 20;
-
-/// The payments of the list's first `count` entries, with their numbers.
-#[derive(Debug, Default)]
-pub(super) struct Listed {
-    payments: BTreeMap<String, u32>,
-    count: u32,
-}
-
-impl Listed {
-    async fn number_of(&mut self, app: &App, payment: &str) -> Result<Option<u32>, Error> {
-        for known in app.inventory.lost_sales(self.count).await? {
-            self.count = known.number + 1;
-            self.payments.insert(known.payment, known.number);
-        }
-        Ok(self.payments.get(payment).copied())
-    }
-
-    /// Settles an entry that is open in the backup, and whose charge was refunded since.
-    pub(super) async fn note_refund(&mut self, app: &App, payment: &str) -> Result<(), Error> {
-        if let Some(number) = self.number_of(app, payment).await?
-            && let Some(sale) = read(app, number).await?.filter(|it| it.state == Open)
-        {
-            store(app, &sale, Refunded, "refunded earlier").await?;
-        }
-        Ok(())
-    }
-
-    /// Appends a charge, unless the list has it.
-    pub(super) async fn add(&mut self, app: &App, mut sale: LostSale) -> Result<(), Error> {
-        loop {
-            if self.number_of(app, &sale.payment).await?.is_some() {
-                return Ok(());
-            }
-            sale.number = self.count;
-            if app.inventory.put_lost_sale(None, &sale).await? {
-                return Ok(());
-            }
-        }
-    }
-}
-
-/// Returns the list's entry for a charge.
-pub(super) async fn find(app: &App, payment: &str) -> Result<Option<LostSale>, Error> {
-    let sales = app.inventory.lost_sales(0).await?;
-    Ok(sales.into_iter().find(|sale| sale.payment == payment))
-}
 
 /// Records that `order` has a share of a charge whose own order may be lost.
 pub(crate) async fn note_move(app: &App, order: &Booking) -> Result<(), Error> {
@@ -111,8 +64,9 @@ pub async fn run(app: App, stop: CancellationToken) {
 }
 
 async fn watch(app: &App) {
+    let mut worker = Worker::default();
     loop {
-        let mut worker = Worker::default();
+        worker.tried.clear();
         for _ in 0..POLLS_PER_RETRY {
             app.reconciled_shards.until_on_duty(ShardId(0)).await;
             let is_complete =
@@ -131,54 +85,53 @@ async fn watch(app: &App) {
 pub struct Worker {
     /// Numbers of entries, with the times of their changes.
     tried: BTreeSet<(u32, u64)>,
+    /// For the number of a refund's entry, the sum that its bookings had decided when the provider was last read.
+    compared: BTreeMap<u32, u64>,
 }
 
 impl Worker {
-    /// Returns true if it found all entries settled.
+    /// Returns true if it found all charges settled. Nobody waits for its work on other entries.
     pub async fn poll(&mut self, app: &App) -> Result<bool, Error> {
-        let mut sales = app.inventory.lost_sales(0).await?;
-        sales.retain(|it| !it.state.is_settled());
+        let mut entries = app.inventory.lost_sales(0).await?;
+        entries.retain(|it| !it.state.is_settled());
+        let (sales, others): (Vec<_>, Vec<_>) =
+            entries.into_iter().partition(|it| it.kind == MoneyKind::Charge);
+
         // Only that check finds the charges that moved orders have.
-        if !app.pending_restore.are_moves_checked.load(Ordering::Acquire) {
-            return Ok(sales.is_empty());
+        if app.pending_restore.are_moves_checked.load(Ordering::Acquire) {
+            for sale in &sales {
+                if self.tried.insert((sale.number, sale.changed_ms))
+                    && let Some((state, note)) = Box::pin(advance(app, sale)).await?
+                {
+                    let changed_ms = store(app, sale, state, &note).await?;
+                    self.tried.insert((sale.number, changed_ms));
+                }
+            }
         }
-        for sale in &sales {
-            if self.tried.insert((sale.number, sale.changed_ms))
-                && let Some((state, note)) = Box::pin(advance(app, sale)).await?
+
+        for entry in &others {
+            if entry.kind == MoneyKind::Refund && self.tried.insert((entry.number, entry.changed_ms))
             {
-                let changed_ms = store(app, sale, state, &note).await?;
-                self.tried.insert((sale.number, changed_ms));
+                Box::pin(self.compare_refund(app, entry)).await?;
             }
         }
         Ok(sales.is_empty())
     }
-}
 
-async fn read(app: &App, number: u32) -> Result<Option<LostSale>, Error> {
-    Ok(app.inventory.lost_sales(number).await?.into_iter().next())
-}
+    /// Compares a refund with its bookings again, if those may have deducted it. No webhook would report that.
+    async fn compare_refund(&mut self, app: &App, entry: &LostSale) -> Result<(), Error> {
+        let bookings = unmatched::refunds::bookings_of(app, entry.booking).await?;
+        let decided = decided_total(bookings.iter(), true);
+        if self.compared.get(&entry.number) == Some(&decided) {
+            return Ok(());
+        }
 
-/// Stores an outcome, and returns the time of the change. Only a paid refund overwrites somebody else's change.
-async fn store(app: &App, sale: &LostSale, state: LostSaleState, note: &str) -> Result<u64, Error> {
-    let mut old = sale.clone();
-    loop {
-        let new = old.changed(state, note, time::now_ms());
-        if (old.state, &old.note) == (state, &new.note) {
-            return Ok(old.changed_ms);
+        let turn = quota::await_turn(app, Work::LostSale).await;
+        if let Ok(charge) = turn.run(with_timeout(app.provider.charge_of(&entry.payment))).await {
+            Box::pin(unmatched::refunds::compare(app, entry.booking, &charge)).await?;
+            self.compared.insert(entry.number, decided);
         }
-        if app.inventory.put_lost_sale(Some(&old), &new).await? {
-            tracing::info!(
-                intent = new.payment,
-                state = state.as_str(),
-                note,
-                "a lost sale has changed"
-            );
-            return Ok(new.changed_ms);
-        }
-        match read(app, sale.number).await? {
-            Some(now) if state == Refunded && now.state != Refunded => old = now,
-            Some(_) | None => return Ok(old.changed_ms),
-        }
+        Ok(())
     }
 }
 

@@ -5,19 +5,21 @@
 //!
 //! Most webhooks need no call to the provider (`webhook_triage`). The others wait briefly for the provider's quota, and
 //! fail without it.
+//!
+//! The daily comparison passes in the provider's changes in the same form. Money that no booking takes is listed
+//! (`unmatched`).
 
 use std::time::Duration;
 
 use api_base::problem::Problem;
 use api_base::time;
 use api_payments::provider::{
-    Charge, Dispute, Entry, Error, Intent, IntentState, ProviderWebhook, RefundReport,
-    WebhookError, with_timeout,
+    Charge, Dispute, Entry, Intent, IntentState, ProviderWebhook, RefundReport, WebhookError,
+    with_timeout,
 };
 use api_payments::saga::{Outcome, ResumeReason, Step};
 use api_payments::traffic::{Turn, Work};
 use rowlock_client::types::{Booking, BookingId, BookingState};
-use rowlock_client::{Answered, Error as ClusterError};
 use rowlock_proto::ErrorCode;
 use tokio::sync::SemaphorePermit;
 
@@ -26,11 +28,12 @@ use super::paid::{is_in_payment, is_paid};
 use super::reconcile::reconcile_booking;
 use super::refunds::{decided_total, owes_refund};
 use super::shares::Shares;
+use super::unmatched::{self, Source, none_if_missing};
 use super::webhook_triage::{Need, triage};
-use super::{after_restore, disputes, failed_refunds, lost_sales, quota};
+use super::{after_restore, disputes, failed_refunds, quota};
+use crate::access::find;
 use crate::app::{App, Call};
 use crate::money::chargebacks;
-use crate::request::Request;
 
 /// Longest wait for the provider's quota. A provider waits only seconds for the answer to a webhook.
 const QUOTA_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -49,7 +52,7 @@ fn quota_problem() -> Problem {
 
 /// Checks the signature of a webhook, and handles it.
 pub async fn receive(
-    Call { app, request, .. }: &Call<()>,
+    Call { app, .. }: &Call<()>,
     provider: &'static str,
     signature: &str,
     body: &[u8],
@@ -74,11 +77,11 @@ pub async fn receive(
         }
     })?;
 
-    handle(app, request, webhook).await
+    handle(app, webhook).await
 }
 
 /// Handles a webhook. After an error the provider sends it again.
-async fn handle(app: &App, request: &Request, webhook: ProviderWebhook) -> Result<(), Problem> {
+async fn handle(app: &App, webhook: ProviderWebhook) -> Result<(), Problem> {
     match Box::pin(triage(app, &webhook)).await? {
         Need::Nothing => Ok(()),
         Need::Resume(booking) => {
@@ -88,9 +91,22 @@ async fn handle(app: &App, request: &Request, webhook: ProviderWebhook) -> Resul
         Need::ReadProvider => {
             let turn = tokio::time::timeout(QUOTA_WAIT_MAX, quota::await_turn(app, Work::Webhook));
             let turn = turn.await.map_err(|_| quota_problem())?;
-            turn.run(read_and_handle(app, request, webhook)).await
+            turn.run(Box::pin(read_and_handle(app, webhook, Source::Webhook))).await
         }
     }
+}
+
+/// Handles a change that the provider has listed. Open payments are left to the reconciler.
+pub(super) async fn handle_listed(
+    app: &App,
+    change: ProviderWebhook,
+    source: Source,
+) -> Result<(), Problem> {
+    if !matches!(Box::pin(triage(app, &change)).await?, Need::ReadProvider) {
+        return Ok(());
+    }
+    let turn = quota::await_turn(app, Work::Comparison).await;
+    turn.run(Box::pin(read_and_handle(app, change, source))).await
 }
 
 /// Continues an open payment. Its buyer is waiting, so its calls are not paced. If they fail, the reconciler goes on.
@@ -103,77 +119,61 @@ async fn resume_sale(app: &App, booking: BookingId) {
 
 async fn read_and_handle(
     app: &App,
-    request: &Request,
     webhook: ProviderWebhook,
+    source: Source,
 ) -> Result<(), Problem> {
     match webhook {
-        ProviderWebhook::Intent { id, .. } => match find_intent(app, &id).await? {
-            Some((intent, booking)) => handle_intent(app, intent, booking).await,
-            None => Box::pin(after_restore::check_late_charge(app, id)).await.map_err(|error| {
-                tracing::warn!(%error, "checking for a sale that the restore lost failed");
-                Problem::new(
-                    ErrorCode::PaymentProviderDown,
-                    "an unexpected charge is not resolved yet; send the webhook again",
-                )
-            }),
+        ProviderWebhook::Intent { id, .. } => match (find_intent(app, &id).await?, source) {
+            (Some((intent, Some(booking))), Source::Webhook) => {
+                Box::pin(handle_intent(app, intent, booking)).await
+            }
+            (_, Source::Webhook) => Box::pin(check_late_charge(app, id)).await,
+            (Some((intent, _)), Source::Comparison | Source::History) => {
+                Box::pin(unmatched::charges::compare(app, &intent, source)).await.map(drop)
+            }
+            (None, Source::Comparison | Source::History) => Ok(()),
         },
         ProviderWebhook::Dispute(id) => {
             match none_if_missing(with_timeout(app.provider.dispute(&id)).await)? {
-                Some(dispute) => handle_dispute(app, request, dispute).await,
+                Some(dispute) => Box::pin(handle_dispute(app, dispute, source)).await,
                 None => Ok(()),
             }
         }
-        ProviderWebhook::Refunds { intent: id, report } => {
-            let Some((intent, mut booking)) = find_intent(app, &id).await? else {
-                if let Some(RefundReport::Failed { id: refund }) = report {
-                    Box::pin(handle_failed_refund_of_lost_sale(app, &id, &refund)).await?;
-                }
-                return Ok(());
+        ProviderWebhook::Refunds { intent, report } => {
+            let failed = match report {
+                Some(RefundReport::Failed { id }) => Some(id),
+                Some(RefundReport::Refund { .. } | RefundReport::Total { .. }) | None => None,
             };
-            if let Some(RefundReport::Failed { id: refund }) = report
-                && booking.value.intent == intent.id
-            {
-                Box::pin(handle_failed_refund(app, &booking.value, &refund)).await?;
-                booking = app.inventory.booking(booking.value.id).await?;
-            }
-            Box::pin(handle_refunds(app, &intent, &booking.value)).await
+            Box::pin(handle_refunds(app, &intent, failed.as_deref(), source)).await
         }
         ProviderWebhook::Other => Ok(()),
     }
 }
 
-/// Returns the provider's response; `None` if the provider has no such object.
-fn none_if_missing<T>(answer: Result<T, Error>) -> Result<Option<T>, Problem> {
-    match answer {
-        Ok(value) => Ok(Some(value)),
-        Err(
-            Error::NoIntent(_) | Error::Refused(_) | Error::RefusedForGood(_) | Error::Pending(_),
-        ) => Ok(None),
-        Err(error @ (Error::NoResponse(_) | Error::Down(_) | Error::Postponed(_))) => {
-            tracing::warn!(%error, "fetching the object of a provider webhook failed");
-            let what = "the payment provider is not responding; retry the request";
-            Err(Problem::new(ErrorCode::PaymentProviderDown, what))
-        }
-    }
-}
-
-/// Returns an intent and its booking; `None` if the intent is not one of ours.
-async fn find_intent(app: &App, id: &str) -> Result<Option<(Intent, Answered<Booking>)>, Problem> {
+/// Returns an intent, and its booking if this cluster has that. Another cluster may use the same provider account.
+async fn find_intent(app: &App, id: &str) -> Result<Option<(Intent, Option<Booking>)>, Problem> {
     let Some(intent) = none_if_missing(with_timeout(app.provider.retrieve(id)).await)? else {
         return Ok(None);
     };
 
     let Ok(booking) = intent.booking.parse::<BookingId>() else { return Ok(None) };
-    match app.inventory.booking(booking).await {
-        Ok(found) => Ok(Some((intent, found))),
-        // The booking is unknown here: another cluster uses the same provider account.
-        Err(ClusterError::Refused(_)) => Ok(None),
-        Err(error) => Err(error.into()),
-    }
+    let found = find::optional(app.inventory.booking(booking).await)?;
+    Ok(Some((intent, found.map(|found| found.value))))
 }
 
-async fn handle_intent(app: &App, intent: Intent, found: Answered<Booking>) -> Result<(), Problem> {
-    let booking = found.value;
+async fn check_late_charge(app: &App, intent: String) -> Result<(), Problem> {
+    after_restore::check_late_charge(app, intent).await.map_err(|error| {
+        tracing::warn!(%error, "checking for a sale that the restore lost failed");
+        unresolved_charge_problem()
+    })
+}
+
+fn unresolved_charge_problem() -> Problem {
+    let detail = "an unexpected charge is not resolved yet; send the webhook again";
+    Problem::new(ErrorCode::PaymentProviderDown, detail)
+}
+
+async fn handle_intent(app: &App, intent: Intent, booking: Booking) -> Result<(), Problem> {
     let is_attached = booking.intent == intent.id;
     let paid = is_paid(&booking);
 
@@ -187,13 +187,13 @@ async fn handle_intent(app: &App, intent: Intent, found: Answered<Booking>) -> R
         // they are free; otherwise the charge is refunded.
         IntentState::Succeeded if !(is_attached && paid) => {
             tracing::error!(booking = %booking.id, intent = intent.id, "unexpected charge");
-            let step = Step::Record { intent: intent.id };
+            let step = Step::Record { intent: intent.id.clone() };
             // No booking records this charge yet, so the provider has to send the webhook again.
             if run_saga(app, &PaymentAttempt::current(booking), step).await.outcome == Outcome::Open
             {
-                let what = "an unexpected charge is not resolved yet; send the webhook again";
-                return Err(Problem::new(ErrorCode::PaymentProviderDown, what));
+                return Err(unresolved_charge_problem());
             }
+            Box::pin(unmatched::charges::compare(app, &intent, Source::Webhook)).await?;
         }
         // The condition excludes a paid booking's own intent: that intent was captured after it was fetched above, and
         // must not be cancelled.
@@ -214,14 +214,22 @@ async fn handle_intent(app: &App, intent: Intent, found: Answered<Booking>) -> R
     Ok(())
 }
 
-async fn handle_dispute(app: &App, request: &Request, dispute: Dispute) -> Result<(), Problem> {
-    let Some((_, found)) = find_intent(app, &dispute.intent).await? else { return Ok(()) };
-    let booking = found.value;
-    if booking.intent != dispute.intent {
-        tracing::error!(booking = %booking.id, dispute = dispute.id, "ignoring a dispute about a charge that did not pay for the booking");
-        return Ok(());
+async fn handle_dispute(app: &App, dispute: Dispute, source: Source) -> Result<(), Problem> {
+    let Some((intent, booking)) = find_intent(app, &dispute.intent).await? else { return Ok(()) };
+    let booking = booking.filter(|it| it.intent == dispute.intent);
+    if booking.as_ref().is_some_and(is_in_payment) {
+        let detail = "the disputed payment is not finished yet; send the webhook again";
+        return Err(Problem::new(ErrorCode::Unavailable, detail));
     }
-    Box::pin(disputes::record(app, request, &booking, &dispute)).await?;
+
+    // Only a booking that was sold takes a chargeback.
+    let Some(booking) = booking.filter(|it| it.state.was_sold()) else {
+        if Box::pin(unmatched::charges::compare(app, &intent, source)).await? {
+            Box::pin(unmatched::charges::list_dispute(app, &intent, &dispute)).await?;
+        }
+        return Ok(());
+    };
+    Box::pin(disputes::record(app, &booking, &dispute, source)).await?;
 
     // The provider may have refused refunds until the end of the dispute, and a reversal makes others owed again.
     let purchase = chargebacks::read(app, booking.id).await?;
@@ -230,11 +238,40 @@ async fn handle_dispute(app: &App, request: &Request, dispute: Dispute) -> Resul
     Ok(())
 }
 
+/// Handles a change of a charge's refunds. `failed` is the provider's id of one that is said to have failed.
+async fn handle_refunds(
+    app: &App,
+    intent: &str,
+    failed: Option<&str>,
+    source: Source,
+) -> Result<(), Problem> {
+    let Some((intent, booking)) = find_intent(app, intent).await? else { return Ok(()) };
+    let booking = booking.filter(|it| it.intent == intent.id && is_paid(it));
+
+    // A charge that has bought nothing is refunded in full, without a record in any booking.
+    let Some(mut booking) = booking else {
+        let is_own = Box::pin(unmatched::charges::compare(app, &intent, source)).await?;
+        if let Some(refund) = failed.filter(|_| is_own && source == Source::Webhook)
+            && confirm_failure(app, &intent.id, refund, source).await?.is_some()
+        {
+            report_failed_refunds(app, &intent, &[refund.to_owned()]);
+        }
+        return Ok(());
+    };
+
+    if let Some(refund) = failed {
+        Box::pin(handle_failed_refund(app, &booking, refund, source)).await?;
+        booking = app.inventory.booking(booking.id).await?.value;
+    }
+    Box::pin(compare_refunds(app, &intent, &booking, source)).await
+}
+
 /// Returns a charge and its refund with the provider's id `refund`, if the provider confirms that this has failed.
 async fn confirm_failure(
     app: &App,
     intent: &str,
     refund: &str,
+    source: Source,
 ) -> Result<Option<(Charge, Entry)>, Problem> {
     let charge = none_if_missing(with_timeout(app.provider.charge_of(intent)).await)?;
     let Some(charge) = charge else { return Ok(None) };
@@ -242,77 +279,77 @@ async fn confirm_failure(
         return Ok(None);
     };
 
-    // No later webhook would report the failure.
-    if entry.is_effective {
+    // No later webhook would report the failure. A list is not ahead of the provider, and must not stop the comparison.
+    if entry.is_effective && source == Source::Webhook {
         let detail =
             "the payment provider does not show this refund as failed yet; send the webhook again";
         return Err(Problem::new(ErrorCode::PaymentProviderDown, detail));
     }
-    Ok(Some((charge, entry)))
+    Ok((!entry.is_effective).then_some((charge, entry)))
 }
 
-async fn handle_failed_refund(app: &App, booking: &Booking, refund: &str) -> Result<(), Problem> {
-    if let Some((charge, entry)) = confirm_failure(app, &booking.intent, refund).await? {
-        Box::pin(failed_refunds::record(app, booking, &charge, &entry)).await?;
-    }
-    Ok(())
-}
-
-/// A charge without a booking is another cluster's, unless it is on the list of lost sales.
-async fn handle_failed_refund_of_lost_sale(
+/// Makes a failed refund owed again, or else lists it.
+async fn handle_failed_refund(
     app: &App,
-    intent: &str,
+    booking: &Booking,
     refund: &str,
+    source: Source,
 ) -> Result<(), Problem> {
-    if let Some(sale) = lost_sales::find(app, intent).await?
-        && confirm_failure(app, intent, refund).await?.is_some()
-    {
-        report_failed_refunds(app, sale.booking, intent, &[refund.to_owned()]);
+    let Some((charge, failed)) = confirm_failure(app, &booking.intent, refund, source).await? else {
+        return Ok(());
+    };
+
+    let may_be_paid_by_staff = source == Source::History
+        || unmatched::refunds::is_failure_listed(app, booking, &failed).await?;
+    if !may_be_paid_by_staff {
+        Box::pin(failed_refunds::record(app, booking, &charge, &failed)).await?;
     }
-    Ok(())
+    Ok(Box::pin(unmatched::refunds::list_failure(app, booking.id, &charge, &failed)).await?)
 }
 
 /// Raises the alert `RefundFailed`.
-fn report_failed_refunds(app: &App, booking: BookingId, intent: &str, refunds: &[String]) {
-    tracing::error!(%booking, intent, ?refunds, "the payment provider reports failed refunds");
+fn report_failed_refunds(app: &App, intent: &Intent, refunds: &[String]) {
+    tracing::error!(booking = %intent.booking, intent = intent.id, ?refunds,
+        "the payment provider reports failed refunds");
     app.metrics.count_payment("refund_failed");
 }
 
-/// Compares the provider's refunds with the booking's. Refunds that this shop did not make, and those that failed at
-/// the provider, are logged as errors for an operator.
-async fn handle_refunds(app: &App, intent: &Intent, booking: &Booking) -> Result<(), Problem> {
+/// Compares the provider's refunds with those of the booking that its charge has paid for.
+async fn compare_refunds(
+    app: &App,
+    intent: &Intent,
+    booking: &Booking,
+    source: Source,
+) -> Result<(), Problem> {
     let Some(summary) =
         none_if_missing(with_timeout(app.provider.refund_summary(&intent.id)).await)?
     else {
         return Ok(());
     };
 
+    // A payment that came too late is refunded in full.
     let others = Box::pin(Shares::read(app, booking)).await?.others;
-    let decided: u64 = match booking.state {
-        // The charge belongs to no attempt of this booking. Such a charge is refunded in full, without a record in any
-        // booking.
-        _ if booking.intent != intent.id => intent.amount,
-        // Charged too late: all of it is refunded.
-        BookingState::RefundDue => booking.total,
-        BookingState::Held
-        | BookingState::Paying
-        | BookingState::Capturing
-        | BookingState::Confirmed
-        | BookingState::Released
-        | BookingState::Expired
-        | BookingState::Refunded => {
-            decided_total(others.iter().chain([booking]), summary.lists_chargebacks)
-        }
+    let decided = if booking.state == BookingState::RefundDue {
+        intent.amount
+    } else {
+        decided_total(others.iter().chain([booking]), summary.lists_chargebacks)
     };
 
-    if summary.amount > decided {
-        let amount = summary.amount;
-        let booking = booking.id;
-        tracing::error!(%booking, amount, decided, "the provider has refunded more than the booking records");
+    // A failure may end the entry of a refund from the provider's dashboard.
+    let (has_excess, has_failures) = (summary.amount > decided, !summary.failed.is_empty());
+    if (has_excess || has_failures)
+        && let Some(charge) =
+            none_if_missing(with_timeout(app.provider.charge_of(&intent.id)).await)?
+    {
+        Box::pin(unmatched::refunds::compare(app, booking.id, &charge)).await?;
+    }
+
+    // The comparison sees each change once more, which must not raise its alert again.
+    if source == Source::Webhook && has_excess {
         app.metrics.count_payment("refunded_elsewhere");
     }
-    if !summary.failed.is_empty() {
-        report_failed_refunds(app, booking.id, &intent.id, &summary.failed);
+    if source == Source::Webhook && has_failures {
+        report_failed_refunds(app, intent, &summary.failed);
     }
 
     // A refund that was pending at the provider may be paid by now, or has to be paid again.

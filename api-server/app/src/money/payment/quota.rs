@@ -38,7 +38,7 @@ fn lane_of(app: &App, work: Work) -> Option<Lane> {
         // The sandbox has no rate limit, so nothing needs to delay the end of a restore.
         Work::Restore | Work::LostSale if app.provider.traffic().is_empty() => None,
         Work::Restore => Some(Lane::Restore),
-        Work::Webhook => Some(Lane::Webhooks),
+        Work::Webhook | Work::Comparison => Some(Lane::Webhooks),
         Work::PaymentCheck | Work::Refund | Work::LostSale => Some(Lane::Reconciler),
     }
 }
