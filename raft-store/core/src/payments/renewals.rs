@@ -1,8 +1,8 @@
 //! Amends an unpaid renewal, one date at a time, from version 4 on. Each booking keeps its id, key and fingerprint.
 //!
 //! ```text
+//! part  AmendSeasonHold  changes a further date
 //! lead  AmendSeasonHold  changes the first date, and forgets the parts, so that no payment can begin
-//! part  AmendSeasonHold  changes another date
 //! lead  LinkSeason       names the parts again
 //! ```
 //!
@@ -12,13 +12,17 @@
 //! - A failed payment succeeds after the amendment: its intent was cleared, so it is refunded.
 //! - The command arrives twice: it changes nothing, and leaves the lead linked.
 //! - It arrives after another change of the places: it has seen other places, and is refused.
+//! - A payment begins while an operation amends the dates: it is refused, from version 5 on.
+//! - The lead's date is cancelled: from version 5 on, the holds of a new lead take over the places of the old one's parts.
 //! - The server crashes between two dates: a repeat of `HoldForSeason` finds each part, whatever places it has by then.
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, UserId};
 use rowlock_types::money::seasons::{RENEWAL_MS_MAX, SeasonAmendment, SeasonDate};
-use rowlock_types::{Answer, AreaLine, ChangeKind, Command, Refusal, invalid};
+use rowlock_types::{
+    Answer, AreaLine, BookingTerms, Cart, ChangeKind, Command, Refusal, SYSTEM, invalid,
+};
 
 use super::seasons::type_names;
 use crate::events::catalogue::price_count_mismatch;
@@ -28,8 +32,10 @@ use crate::events::keys::KeyOwner;
 use crate::request::{check_seller, require};
 use crate::sales::cart::{Buyer, Choice};
 use crate::sales::hold::{price_by_category, price_each_place};
-use crate::seats::booking::{Booking, Place};
+use crate::sales::terms::ticket_type::places_with_types;
+use crate::seats::booking::{Booking, Place, Places};
 use crate::seats::priced_seats::PricedSeats;
+use crate::seats::reserved::Gain;
 
 impl Context<'_> {
     /// Returns the date of a renewal that this request has held before. Its places may have been amended since.
@@ -52,6 +58,61 @@ impl Context<'_> {
         }
         self.outbox.first_index = booking.index;
         Some(booking.id)
+    }
+
+    /// Refuses to begin the payment of a renewal while an operation changes it, since its dates may differ until then.
+    pub(crate) fn check_renewal_settled(
+        &self,
+        principal: UserId,
+        id: BookingId,
+        has_operation: bool,
+    ) -> Result<(), Refusal> {
+        if !has_operation {
+            return Ok(());
+        }
+
+        // A payment that began before the operation has its dates already, and may be repeated.
+        let lead = self.event.owned_booking(principal, id)?;
+        let is_open_renewal =
+            lead.state() == BookingState::Held && lead.season().is_some_and(|date| date.renewal);
+        require(!is_open_renewal, ErrorCode::BookingStateConflict)
+    }
+
+    /// Returns the hold whose places a renewal's new one takes over: a further date of the same subscriber's renewal,
+    /// which has another lead and exactly these places.
+    pub(super) fn predecessor_of(&self, user: UserId, new: &SeasonDate) -> Option<u32> {
+        if !self.outbox.rules().renewal_succeeds_earlier_hold() || !new.renewal {
+            return None;
+        }
+
+        let precedes = |booking: &&Booking| {
+            let Some(old) = booking.season() else { return false };
+            let is_same_renewal = old.renewal && old.season == new.season;
+            let has_other_lead = old.lead.is_some() && old.lead != new.lead;
+            let has_places =
+                booking.granted_seats() == new.seats.as_slice() && old.standing == new.standing;
+            is_same_renewal && has_other_lead && has_places && self.check_unsold(booking).is_ok()
+        };
+        self.event.bookings().of_user(user).find(precedes).map(Booking::seq)
+    }
+
+    /// Chooses the places of the hold `predecessor` for its successor, and releases that hold only if they are granted.
+    pub(super) fn take_over_places(
+        &mut self,
+        predecessor: u32,
+        (user, under): (UserId, BookingTerms),
+        cart: &Cart,
+    ) -> Result<Choice, Refusal> {
+        let count = self.event.booking(predecessor).map_or(0, Booking::place_count);
+        let own = Vec::from_iter(0..count);
+
+        let old = self.event.begin_exchange(predecessor, &own);
+        let chosen = self.choose_amended((user, under), &old, cart);
+        self.event.cancel_exchange(predecessor, &own);
+
+        let choice = chosen?;
+        self.end_single_hold(predecessor, BookingState::Released);
+        Ok(choice)
     }
 
     pub(crate) fn amend_season_hold(
@@ -152,6 +213,43 @@ impl Context<'_> {
         has_prices && has_types
     }
 
+    /// Runs the checks of places for an amendment to `cart`, without making it.
+    pub(super) fn gain_of_amendment(
+        &mut self,
+        id: BookingId,
+        cart: &Cart,
+    ) -> Result<Gain, Refusal> {
+        let booking = self.event.find_booking(id)?;
+        let (seq, user, under) = (booking.seq(), booking.user, booking.terms);
+        let own = Vec::from_iter(0..booking.place_count());
+        self.serve_waitlist_first()?;
+
+        let old = self.event.begin_exchange(seq, &own);
+        let chosen = self.choose_amended((user, under), &old, cart);
+        self.event.cancel_exchange(seq, &own);
+
+        let Choice { seats, areas, types, .. } = chosen?;
+        Ok(Gain::between(&old, &places_with_types(&seats, &areas, &types)))
+    }
+
+    /// Chooses the places of a renewal that has offered its `old` ones.
+    fn choose_amended(
+        &mut self,
+        (user, under): (UserId, BookingTerms),
+        old: &Places,
+        cart: &Cart,
+    ) -> Result<Choice, Refusal> {
+        // A renewal keeps the seats that another season has shared with it.
+        let kept_elsewhere = |&seat: &u32| {
+            let channel = *self.event.terms.as_deref()?.allocated.get(&seat)?;
+            (channel != under.channel && cart.seats.contains(&seat)).then_some((seat, channel))
+        };
+        let borrowed: Vec<(u32, u8)> = old.seats.iter().filter_map(kept_elsewhere).collect();
+
+        let buyer = Buyer::Subscriber { user, under, is_renewal: true };
+        self.choose_with_borrowed_seats(buyer, cart, under, &borrowed)
+    }
+
     fn replace_places(
         &mut self,
         id: BookingId,
@@ -160,7 +258,6 @@ impl Context<'_> {
         let booking = self.event.find_booking(id)?;
         let (seq, user, expires_ms) = (booking.seq(), booking.user, booking.expires_ms);
         let under = booking.terms;
-        let buyer = Buyer::Subscriber { user, under, is_renewal: true };
         let own = Vec::from_iter(0..booking.place_count());
         let mut cart = amendment.cart();
         cart.types = type_names(&amendment.types);
@@ -169,14 +266,11 @@ impl Context<'_> {
         // The old places are free during the search, so that the new ones may overlap with them.
         let old = self.event.begin_exchange(seq, &own);
 
-        // A renewal keeps the seats that another season has shared with it.
-        let kept_elsewhere = |&seat: &u32| {
-            let channel = *self.event.terms.as_deref()?.allocated.get(&seat)?;
-            (channel != under.channel && cart.seats.contains(&seat)).then_some((seat, channel))
+        let reservation = self.reservation_for(SYSTEM, id, &old, &cart);
+        let chosen = match reservation {
+            Some(reservation) => self.choose_reserved((id, reservation), &cart, under),
+            None => self.choose_amended((user, under), &old, &cart),
         };
-        let borrowed: Vec<(u32, u8)> = old.seats.iter().filter_map(kept_elsewhere).collect();
-
-        let chosen = self.choose_with_borrowed_seats(buyer, &cart, under, &borrowed);
         let Choice { areas, types, .. } = match chosen {
             Ok(choice) => choice,
             Err(refusal) => {
@@ -184,6 +278,9 @@ impl Context<'_> {
                 return Err(refusal);
             }
         };
+        if let Some(reservation) = reservation {
+            self.free_reserved(id, reservation);
+        }
 
         let (seats, areas) = self.price_amended(amendment, &areas);
         let new = self.event.regrant(seq, seats, areas, types);

@@ -95,7 +95,10 @@ impl Context<'_> {
         self.serve_waitlist_first()?;
         let buyer = Buyer::Subscriber { user: hold.user, under, is_renewal: date.renewal };
         cart.types = type_names(&options.types);
-        let chosen = self.choose_with_shared_seats(buyer, &cart, under, &options.shared_channels);
+        let chosen = match self.predecessor_of(hold.user, date) {
+            Some(predecessor) => self.take_over_places(predecessor, (hold.user, under), &cart),
+            None => self.choose_with_shared_seats(buyer, &cart, under, &options.shared_channels),
+        };
         let Choice { seats, areas, types, .. } = match chosen {
             Ok(choice) => choice,
             // A renewal always has the same key, and is tried again once its obstacle has gone.

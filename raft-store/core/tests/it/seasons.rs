@@ -1,5 +1,6 @@
 //! The stored state of season holds. The API server's tests have their rules.
 
+use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, EventId, UserId};
 use rowlock_types::money::combined::OrderShare;
@@ -211,4 +212,60 @@ fn lapsed_renewal_whose_link_was_ended_is_collected_without_a_trace() {
     let reloaded = world.reloaded();
     assert_eq!(reloaded.booking(lead), None);
     assert_eq!(reloaded.audit(), Vec::<String>::new());
+}
+
+/// Returns a hold of seat 1 for a renewal of `user`, as a further date of `lead` or as a lead itself.
+fn renewal_date(world: &World, user: u128, lead: Option<BookingId>) -> CommandKind {
+    let mut command = renewal(world);
+    if let CommandKind::HoldForSeason { hold, .. } = &mut command {
+        (hold.user, hold.date.lead) = (UserId(user), lead);
+    }
+    command
+}
+
+#[test]
+fn new_lead_takes_over_the_seat_of_its_own_subscribers_further_date() {
+    let mut world = world();
+    let old = booking(world.answer(SYSTEM, 1, renewal_date(&world, 1, Some(PART)))).booking;
+
+    // Neither another subscriber nor a second hold for the same lead gets the seat.
+    for (key, user, lead) in [(2, 2, None), (3, 1, Some(PART))] {
+        let refusal = world.answer(SYSTEM, key, renewal_date(&world, user, lead)).unwrap_err();
+        assert_eq!(refusal.code, ErrorCode::SeatTaken);
+    }
+
+    let new = booking(world.answer(SYSTEM, 4, renewal_date(&world, 1, None)));
+    assert_eq!(new.seats, [1]);
+    assert_eq!(world.reloaded().booking(old).unwrap().state, BookingState::Released);
+
+    // A lead is never taken over.
+    let refusal = world.answer(SYSTEM, 5, renewal_date(&world, 1, Some(PART))).unwrap_err();
+    assert_eq!(refusal.code, ErrorCode::SeatTaken);
+}
+
+#[test]
+fn refused_successor_leaves_the_earlier_hold_its_seat() {
+    let mut world = world();
+    let old = booking(world.answer(SYSTEM, 1, renewal_date(&world, 1, Some(PART))));
+
+    let CommandKind::HoldForSeason { event, hold } = renewal_date(&world, 1, None) else {
+        unreachable!()
+    };
+    let mut options = Box::<SeasonOptions>::default();
+    options.types = vec![TypedPrice::new("Child".to_owned(), 1)];
+    let refusal = world.answer(SYSTEM, 2, CommandKind::HoldForSeasonWith { event, hold, options });
+
+    assert_eq!(refusal.unwrap_err().code, ErrorCode::TicketTypeUnknown);
+    assert_eq!(world.reloaded().booking(old.booking), Some(old));
+}
+
+#[test]
+fn version_4_refuses_the_seat_of_an_earlier_hold() {
+    let mut world = World::at_version(4).with_sale(EVENT, 4, |_| ());
+    let channel = Channel { name: "Sundays".to_owned(), ..Channel::default() }.into();
+    world.done(CommandKind::Terms(TermsCommand::PutChannel { event: EVENT, channel }));
+    world.answer(SYSTEM, 1, renewal_date(&world, 1, Some(PART))).unwrap();
+
+    let refusal = world.answer(SYSTEM, 2, renewal_date(&world, 1, None)).unwrap_err();
+    assert_eq!(refusal.code, ErrorCode::SeatTaken);
 }
