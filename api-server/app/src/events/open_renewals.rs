@@ -20,8 +20,6 @@ const PAGE_BOOKINGS: u32 = 500;
 pub(crate) struct OpenRenewals {
     /// The latest deadline, or 0 if none is open.
     pub(crate) until_ms: u64,
-    /// The latest deadline of those that don't hold all their dates, or 0.
-    pub(crate) incomplete_until_ms: u64,
     ticket_types: BTreeSet<String>,
     /// True if the date of their leads is cancelled, so that any renewal may still be offered again.
     are_moving: bool,
@@ -40,12 +38,7 @@ impl OpenRenewals {
             return Ok(Self::default());
         }
         if found.value.state == EventState::Cancelled {
-            return Ok(Self {
-                until_ms: bound_ms,
-                incomplete_until_ms: bound_ms,
-                ticket_types: BTreeSet::new(),
-                are_moving: true,
-            });
+            return Ok(Self { until_ms: bound_ms, ticket_types: BTreeSet::new(), are_moving: true });
         }
         Self::on_date(app, season, date, now_ms).await
     }
@@ -71,9 +64,6 @@ impl OpenRenewals {
                 }
 
                 open.until_ms = open.until_ms.max(order.expires_ms);
-                if record.parts.is_empty() {
-                    open.incomplete_until_ms = open.incomplete_until_ms.max(order.expires_ms);
-                }
                 open.ticket_types.extend(order.extras.types.iter().cloned());
             }
         }

@@ -7,7 +7,7 @@ use api_base::email::Email;
 use api_base::problem::Problem;
 use api_domain::owner::{StoredOrder, buyer_email};
 use rowlock_client::Error;
-use rowlock_client::types::{BookingId, BookingState, Event, EventId};
+use rowlock_client::types::{BookingId, BookingState, Event, EventId, EventState};
 
 use super::notice::{Queued, Written, attributes_of, read_order, read_printer, write_offer};
 use super::templates::{lapse_email, too_few_dates_email};
@@ -45,15 +45,6 @@ pub(crate) async fn queue(app: &App, lead: &StoredOrder, news: News) -> Result<(
     let json = Queued::Renewal { booking: lead.id, news, is_admitted: false }.json();
     let job = Job::notice(&key, Priority::Bulk, lead.event, json);
     app.email_queue.enqueue(&app.inventory, job).await
-}
-
-/// Like [`queue`], for a change that has been made.
-pub(crate) async fn tell_of_change(
-    app: &App,
-    lead: &StoredOrder,
-    news: News,
-) -> Result<(), Problem> {
-    Box::pin(queue(app, lead, news)).await.map_err(Problem::after_side_effect)
 }
 
 /// Queues a mailing to all open renewals of a season.
@@ -123,8 +114,10 @@ async fn still_applies(
                 && pays_price_of(app, (lead, event), categories, &concessions).await?
         }
         News::Lapsed { deadline_ms } => {
-            lead.expires_ms == deadline_ms
-                && matches!(lead.state, BookingState::Held | BookingState::Expired)
+            // A cancellation releases the leads of open renewals.
+            let was_unanswered = matches!(lead.state, BookingState::Held | BookingState::Expired)
+                || (lead.state == BookingState::Released && event.state == EventState::Cancelled);
+            lead.expires_ms == deadline_ms && was_unanswered
         }
         News::TooFewDates => !lead.state.was_sold(),
     })

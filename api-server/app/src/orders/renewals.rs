@@ -2,20 +2,22 @@
 //!
 //! A renewal is a guest's season ticket that is held on all remaining dates until its deadline (decision 0097).
 //!
-//! The code handles these failures:
-//! - A batch is interrupted, repeated, or lost in a restore: the key of a hold follows from its subscriber and places.
-//! - The server crashes between two dates: a repeat, the offer's email or `upkeep.rs` holds the others, whichever is first.
+//! This file checks a batch of subscribers, and `offers.rs` holds their places. The code handles these failures:
+//! - A batch is repeated, or lost in a restore: the key of a hold follows from its subscriber and places.
 //! - A label is unknown, or a seat is taken on one date: that subscriber is listed, and gets none of their places.
-//! - A seat is taken after that check: the renewal is taken back, and the same list can offer it again.
 //! - The next date is cancelled, and its holds end: the season sells nothing until `next_date.rs` has offered the open
 //!   renewals again. An offer meanwhile moves those that it names, and leaves the others waiting.
 
+pub(crate) mod adoption;
 pub mod changes;
 pub mod details;
-mod next_date;
+pub mod extensions;
+pub(crate) mod next_date;
+pub(crate) mod offers;
 mod other_tickets;
 pub mod reminders;
 pub(super) mod replaced_offers;
+pub mod season_changes;
 mod season_end;
 mod standing;
 pub mod upkeep;
@@ -25,43 +27,39 @@ use std::collections::{BTreeMap, BTreeSet};
 use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
 use api_domain::places::PlaceKind;
-use api_domain::purchase::PurchaseChange;
-use futures_util::future::join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::key::normal_email;
 use rowlock_client::seasons::{RENEWAL_MS_MAX, SeasonHold};
 use rowlock_client::types::{
     BookingId, BookingState, Buyer, Cart, EventId, RequestKey, SeatState, Seats, UserId,
 };
-use rowlock_client::{Answered, CLUSTER, Error, subject};
+use rowlock_client::{Answered, Error, Principal, subject};
 use rowlock_facts::attributes::Patch;
-use rowlock_facts::attributes::keys::renewal::REFERENCE;
 use rowlock_facts::attributes::keys::season as key;
-use rowlock_facts::attributes::names::{RenewalRecord, SeasonRecord};
+use rowlock_facts::attributes::names::SeasonRecord;
 use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use self::offers::{KeptSeats, Offer, OfferRenewals};
 use self::other_tickets::OtherTickets;
+use self::reminders::EmailSettings;
 use super::{buyer_details, season_sales};
-use crate::access::booking_pages::read_orders;
-use crate::access::find::optional;
 use crate::app::{App, Call};
 use crate::events::season_attributes::season_sale_end_ms;
 use crate::fields::parse_time;
 use crate::layout::{Layout, SeatLabel};
+use crate::operations::Run;
 use crate::places::SEATS_MAX;
 use crate::request::Request;
-use crate::seasons::holds::SeasonTicket;
-use crate::seasons::incomplete_renewals::{
-    CONCURRENT_RENEWALS_MAX, is_incomplete, list_under_address,
-};
+use crate::seasons::holds::{is_incomplete, list_under_address};
 use crate::seasons::renewal_fate::Fate;
 use crate::seasons::renewal_terms::{Exceptions, Substitute};
 use crate::seasons::stock::{Plans, seats_with_shared};
-use crate::seasons::subscribers::{PAGE_BOOKINGS, SubscribedPlace, Subscriber, rename_warnings};
+use crate::seasons::subscribers::{SubscribedPlace, Subscriber, rename_warnings};
 use crate::seasons::{
-    Season, SeasonStatus, concessions, deadline, holds, renewal_reference, setup,
+    CONCURRENT_RENEWALS_MAX, Season, SeasonStatus, concessions, holds, renewal_amendment,
+    renewal_moves, setup,
 };
 
 const BATCH_MAX: usize = 500;
@@ -163,6 +161,8 @@ struct RefusedRenewal {
 struct Renewal {
     /// The lead, without its user. It names the seats that are held on the next date.
     hold: SeasonHold,
+    /// The subscriber's own seats.
+    seats: Vec<u32>,
     /// The concession of each place.
     types: Vec<String>,
     /// Tells this renewal from all others of the season.
@@ -282,24 +282,23 @@ fn are_seats_on_sale(season: &Season) -> bool {
 /// Raises the season's deadline, which must precede the holds that have it. Unless `keep_until_ms` is 0, the season keeps
 /// its seats at least that long, which concerns the whole house.
 async fn record_deadline(
-    call: &Call,
+    run: &Run,
     season: &Season,
     until_ms: u64,
     keep_until_ms: u64,
 ) -> Result<(), Problem> {
-    let Call { app, caller, request } = call;
     let until_ms = until_ms.max(season.renewal_deadline_ms().unwrap_or(0));
     let mut patch = Patch::default().set(key::RENEWAL_DATE, next_date::date_to_record(season));
     patch = patch.set(key::RENEW_UNTIL, until_ms);
 
     if keep_until_ms > 0 && !are_seats_on_sale(season) {
         let kept_until_ms = keep_until_ms.max(season.kept_until_ms);
-        setup::put_channels(call, season, kept_until_ms).await?;
+        Box::pin(setup::keep_until(run, season, kept_until_ms)).await?;
         patch = patch.set(key::KEPT_UNTIL, kept_until_ms);
     }
-    Ok(app
-        .set_attributes(SeasonRecord::of(&season.id), patch, caller.user, request.step_key())
-        .await?)
+
+    let (record, by) = (SeasonRecord::of(&season.id), Principal::seller(run.by));
+    Ok(run.app.set_attributes(record, patch, by, run.request.step_key()).await?)
 }
 
 /// The places of the season while one batch is checked.
@@ -334,11 +333,12 @@ impl Batch<'_> {
         check_substitutes(&record.seats, &exceptions)?;
         let obstacle = self.claim(&record.seats, &exceptions).err();
 
-        record.seats = exceptions.seats_on(season.next().id, &record.seats);
+        let seats = std::mem::take(&mut record.seats);
+        record.seats = exceptions.seats_on(season.next().id, &seats);
         let mut hold =
             SeasonHold::new(UserId(0), season.name.clone(), season.shares(season.next()), record);
         (hold.until_ms, hold.buyer) = (self.until_ms, Some(buyer));
-        Ok(Renewal { hold, types, identity, reference, exceptions, obstacle })
+        Ok(Renewal { hold, seats, types, identity, reference, exceptions, obstacle })
     }
 
     /// Sets a subscriber's seats aside on all dates, or on none.
@@ -371,22 +371,9 @@ impl Batch<'_> {
         Ok(())
     }
 
-    /// Records the deadline, and keeps the claimed seats for the season, so that those which are declined go to other
-    /// subscribers first. Returns the seats that were sold meanwhile.
-    async fn keep(&self, call: &Call, own_deadline: bool) -> Result<BTreeSet<u32>, Problem> {
-        // Without a `keepUntil`, the seats that are kept here would never go on sale.
-        let raises = !own_deadline || self.season.kept_until_ms == 0;
-        let keep_until_ms = if raises { self.until_ms } else { self.season.kept_until_ms };
-        record_deadline(call, self.season, self.until_ms, keep_until_ms).await?;
-        if are_seats_on_sale(self.season) {
-            return Ok(BTreeSet::new());
-        }
-        Box::pin(self.keep_substituted(call)).await?;
-        setup::keep(call, self.season, &Vec::from_iter(self.to_keep.iter().copied())).await
-    }
-
-    /// Keeps the own seats that have a substitute, on the dates on which they are free.
-    async fn keep_substituted(&self, call: &Call) -> Result<(), Problem> {
+    /// Returns the claimed seats, which the season is to keep, so that those which are declined go to other subscribers
+    /// first. `shared` has the seats that other seasons keep.
+    fn kept_seats(&self, shared: &BTreeSet<u32>) -> KeptSeats {
         let mut own_seats = BTreeSet::new();
         for substitute in &self.substitutes {
             if self.claimed.contains(&(substitute.date, substitute.seat)) {
@@ -394,13 +381,28 @@ impl Batch<'_> {
             }
         }
 
+        let mut substituted = Vec::new();
         for Answered { value: date, .. } in &self.dates {
             let mut free = Vec::from_iter(own_seats.iter().copied());
             free.retain(|&seat| date.states.get(seat as usize) == Some(&SeatState::Available));
-            setup::keep_on(call, date.event.id, &self.season.name, &free).await?;
+            if !free.is_empty() {
+                substituted.push((date.event.id.0, free));
+            }
         }
-        Ok(())
+
+        KeptSeats {
+            on_all_dates: self.to_keep.iter().copied().collect(),
+            shared: self.to_keep.intersection(shared).copied().collect(),
+            substituted,
+        }
     }
+}
+
+/// The answer for one subscriber, as far as their earlier offers decide it.
+enum Verdict {
+    /// True if their renewal has got a new link, or in a dry run if they would get an offer.
+    Known(bool),
+    New(Box<Offer>),
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -412,16 +414,6 @@ struct OfferOptions {
 
 fn has_ended(lead: &StoredOrder) -> bool {
     matches!(lead.state, BookingState::Released | BookingState::Expired)
-}
-
-/// Ends a new renewal that one date has refused, and deletes its buyer.
-async fn take_back(call: &Call, lead: &StoredOrder) -> Result<(), Problem> {
-    let ticket = SeasonTicket::read(&call.app, lead).await?.ok_or_else(Problem::internal)?;
-    holds::release_dates(&call.app, &call.request, &ticket).await?;
-
-    renewal_reference::erase(&call.app, lead).await?;
-    let change = PurchaseChange::forget_failed_offer(lead);
-    crate::purchase::apply(&call.app, change, call.request.step_key()).await.check()
 }
 
 impl Renewal {
@@ -471,7 +463,7 @@ impl Renewal {
         for &date in dates {
             let mut found = holds::earlier_booking(app, date, (hold.clone(), key)).await?;
             if found.is_none() && latest.is_some() {
-                let moved = (hold.clone(), next_date::lead_key(season, hold.user));
+                let moved = (hold.clone(), renewal_moves::lead_key(season, hold.user));
                 found = holds::earlier_booking(app, date, moved).await?;
             }
 
@@ -483,7 +475,7 @@ impl Renewal {
         Ok(latest)
     }
 
-    /// Answers for a subscriber whose latest offer has `ended`, as [`Self::offer`] does. Returns `None` if they are to
+    /// Answers for a subscriber whose latest offer has `ended`, as in [`Verdict::Known`]. Returns `None` if they are to
     /// get a new offer.
     async fn follow_ended(
         &self,
@@ -519,29 +511,28 @@ impl Renewal {
         if was_open || options.again { Ok(None) } else { Err(lapsed()) }
     }
 
-    /// Returns true if it is new, or has got a new link.
-    async fn offer(
+    async fn decide(
         mut self,
-        call: &Call,
+        app: &App,
         (season, others): (&Season, &OtherTickets),
         options: OfferOptions,
-    ) -> Result<bool, Problem> {
-        let app = &call.app;
+    ) -> Result<Verdict, Problem> {
         let earlier = Box::pin(self.earlier_leads(app, season)).await?;
         if let Some(lead) = earlier.last().filter(|it| !has_ended(it)) {
+            // A restore can keep a lead, and lose its other dates or its entry under its address.
             let may_repair = !options.is_dry_run && lead.event == season.next().id;
             if may_repair && is_incomplete(lead) {
-                Box::pin(holds::complete(app, season, lead)).await?;
+                Box::pin(renewal_amendment::repair(app, season, lead.id)).await?;
             }
             if may_repair && holds::is_open_renewal(lead) {
                 Box::pin(list_under_address(app, lead)).await?;
             }
-            return Ok(false);
+            return Ok(Verdict::Known(false));
         }
         if let Some(ended) = earlier.iter().rfind(|it| !holds::was_taken_back(it)) {
             let followed = self.follow_ended(app, (season, others), ended, options);
             if let Some(is_new) = Box::pin(followed).await? {
-                return Ok(is_new);
+                return Ok(Verdict::Known(is_new));
             }
         }
 
@@ -556,60 +547,14 @@ impl Renewal {
             return Err(obstacle);
         }
         if options.is_dry_run {
-            return Ok(true);
+            return Ok(Verdict::Known(true));
         }
-        Box::pin(self.hold_all_dates(call, season, generation)).await
-    }
-
-    /// Stores the reference, which a second offer needs in order to have the same identity.
-    async fn store_reference(&self, call: &Call, guest: UserId) -> Result<(), Error> {
-        if self.reference.is_empty() {
-            return Ok(());
-        }
-
-        let patch = Patch::default().set(REFERENCE, self.reference.clone());
-        let (record, key) = (RenewalRecord::of(guest), call.request.step_key());
-        match call.app.set_attributes(record, patch, CLUSTER, key).await {
-            // A list may have any reference, also one that is too long for an attribute.
-            Err(error) if error.code() == Some(ErrorCode::Invalid) => Ok(()),
-            written => written,
-        }
-    }
-
-    /// Returns true unless another request has made this offer at the same moment.
-    async fn hold_all_dates(
-        &self,
-        call: &Call,
-        season: &Season,
-        generation: u32,
-    ) -> Result<bool, Problem> {
-        let Call { app, caller, .. } = call;
-        let (hold, key) = self.lead_hold(generation);
-        if !self.exceptions.substitutes.is_empty() {
-            self.exceptions.write(call, season, hold.user).await?;
-        }
-        Box::pin(self.store_reference(call, hold.user)).await?;
-
-        let (date, hold) = ((season, season.next()), (hold, &self.types[..]));
-        let held = Box::pin(holds::hold_date(app, date, hold, caller.principal(true), key));
-        let Answered { value: lead, at } = held.await?;
-        if let Err(problem) = Box::pin(holds::complete(app, season, &lead)).await {
-            if problem.status().is_client_error() {
-                Box::pin(take_back(call, &lead)).await?;
-            }
-            return Err(problem);
-        }
-        Box::pin(list_under_address(app, &lead)).await?;
-        Ok(at.first_index == 0)
+        Ok(Verdict::New(Box::new(Offer::of(self, generation))))
     }
 }
 
-pub async fn offer(
-    call: &Call,
-    season: &Season,
-    mut new: NewRenewals,
-    is_dry_run: bool,
-) -> Result<RenewalResults, Problem> {
+/// Refuses a batch as a whole. Returns its deadline.
+fn check_batch(season: &Season, new: &NewRenewals) -> Result<u64, Problem> {
     let until_ms = parse_time("renewUntil", &new.renew_until)?;
     if !(1..=BATCH_MAX).contains(&new.subscribers.len()) {
         return Err(Problem::field("subscribers", format!("must have 1 to {BATCH_MAX} items")));
@@ -627,7 +572,17 @@ pub async fn offer(
         return Err(setup::no_longer_kept());
     }
     check_deadline(season, until_ms)?;
-    let email_settings = reminders::settings(new.message.as_deref(), new.remind_days_before)?;
+    Ok(until_ms)
+}
+
+pub async fn offer(
+    call: &Call,
+    season: &Season,
+    mut new: NewRenewals,
+    is_dry_run: bool,
+) -> Result<RenewalResults, Problem> {
+    let until_ms = check_batch(season, &new)?;
+    let emails = EmailSettings::parse(new.message.as_deref(), new.remind_days_before)?;
 
     let full_type = Box::pin(concessions::full_price_type(&call.app, season.next().id)).await?;
     for subscriber in &mut new.subscribers {
@@ -642,7 +597,7 @@ pub async fn offer(
         && season.status() == SeasonStatus::Interrupted
         && !Box::pin(next_date::is_any_waiting(&call.app, season)).await?
     {
-        Box::pin(release_orphans(call, season)).await?;
+        Box::pin(next_date::release_orphans(&call.app, &call.request, season)).await?;
     }
 
     let (dates, shared) = Box::pin(seats_with_shared(&call.app, season)).await?;
@@ -656,32 +611,42 @@ pub async fn offer(
     let claims = standing::claim_all(&call.app, (&batch, others), &mut renewals, counted, options);
     let standing_counts = Box::pin(claims).await?;
     let offers_any = !is_dry_run && renewals.iter().any(Result::is_ok);
-    if offers_any {
-        let (record, key) = (SeasonRecord::of(&season.id), call.request.step_key());
-        call.app.set_attributes(record, email_settings, call.caller.user, key).await?;
 
-        // A shared seat stays kept for its own season, and can be held all the same.
-        let lost = &Box::pin(batch.keep(call, new.own_deadline)).await? - &shared;
-        for renewal in renewals.iter_mut().flatten().filter(|it| it.obstacle.is_none()) {
-            renewal.obstacle = renewal
-                .hold
-                .date
-                .seats
-                .iter()
-                .find(|it| lost.contains(it))
-                .map(|&it| taken(&batch.plans.next, it));
-        }
-    }
-    let offers = Vec::from_iter(renewals.into_iter().map(|renewal| async move {
-        match async { Box::pin(renewal?.offer(call, (season, others), options)).await }.await {
+    let decisions = Vec::from_iter(renewals.into_iter().map(|renewal| async move {
+        match async { Box::pin(renewal?.decide(&call.app, (season, others), options)).await }.await {
             Err(problem) if problem.status().is_server_error() => Err(problem),
-            outcome => Ok(outcome),
+            verdict => Ok(verdict),
         }
     }));
-    let outcomes: Vec<_> =
-        stream::iter(offers).buffered(CONCURRENT_OFFERS_MAX).try_collect().await?;
-    if offers_any && next_date::is_due(season) {
-        Box::pin(leave_cancelled_date(call, &season.id)).await?;
+    let verdicts: Vec<_> =
+        stream::iter(decisions).buffered(CONCURRENT_OFFERS_MAX).try_collect().await?;
+
+    let (mut outcomes, mut positions, mut offers) = (Vec::new(), Vec::new(), Vec::new());
+    for (index, verdict) in verdicts.into_iter().enumerate() {
+        outcomes.push(verdict.map(|verdict| match verdict {
+            Verdict::Known(is_new) => is_new,
+            Verdict::New(offer) => {
+                positions.push(index);
+                offers.push(*offer);
+                true
+            }
+        }));
+    }
+
+    if offers_any {
+        let goal = OfferRenewals {
+            season: season.id.clone(),
+            organisation: season.stored_organisation(),
+            date: season.next().id.0,
+            until_ms,
+            own_deadline: new.own_deadline,
+            emails,
+            kept: batch.kept_seats(&shared),
+            offers,
+        };
+        for (index, outcome) in positions.into_iter().zip(Box::pin(goal.perform(call)).await?) {
+            outcomes[index] = outcome;
+        }
     }
 
     let mut results = RenewalResults { warnings, ..RenewalResults::default() };
@@ -689,14 +654,21 @@ pub async fn offer(
         results.standing_counts = standing_counts;
     }
     for (index, (outcome, duplicate)) in outcomes.into_iter().zip(duplicates).enumerate() {
+        results.add(index, outcome, duplicate);
+    }
+    Ok(results)
+}
+
+impl RenewalResults {
+    fn add(&mut self, index: usize, outcome: Result<bool, Problem>, duplicate: Option<BookingId>) {
         match outcome {
             Ok(true) => {
-                results.kept += 1;
+                self.kept += 1;
                 let named = |id: BookingId| DuplicateRenewal { index, booking_id: id.to_string() };
-                results.duplicates.extend(duplicate.map(named));
+                self.duplicates.extend(duplicate.map(named));
             }
-            Ok(false) => results.repeated += 1,
-            Err(problem) => results.refused.push(RefusedRenewal {
+            Ok(false) => self.repeated += 1,
+            Err(problem) => self.refused.push(RefusedRenewal {
                 index,
                 code: problem.code().as_str(),
                 event_id: serde_json::from_str(&problem.extra("conflictingEventId")).ok(),
@@ -705,54 +677,4 @@ pub async fn offer(
             }),
         }
     }
-    if !is_dry_run && results.kept > 0 {
-        Box::pin(deadline::cover(&call.app, &season.id, until_ms)).await?;
-    }
-    Ok(results)
-}
-
-/// Ends the interruption after an offer, unless renewals still wait for their move. Later batches may have yet to get
-/// their seats back, so the organiser resumes the sale.
-async fn leave_cancelled_date(call: &Call, id: &str) -> Result<(), Problem> {
-    let Call { app, caller, request } = call;
-    let season = Season::read(app, id).await?.value;
-    if !next_date::is_due(&season) || Box::pin(next_date::is_any_waiting(app, &season)).await? {
-        return Ok(());
-    }
-
-    Box::pin(release_orphans(call, &season)).await?;
-    let patch = Patch::default().set(key::RENEWAL_DATE, season.next().id);
-    let patch = patch.set_flag(key::PAUSED, true);
-    Ok(app.set_attributes(SeasonRecord::of(id), patch, caller.user, request.step_key()).await?)
-}
-
-/// Releases the further dates of unpaid renewals whose first date is gone, so that they can be offered again.
-async fn release_orphans(Call { app, request, .. }: &Call, season: &Season) -> Result<(), Problem> {
-    // Renewals that have already moved have their lead on the next date.
-    let event_of = |id: BookingId| (id.slot().number(), id.locator().event_no());
-    let mut next_event = None;
-    for date in Vec::from_iter(season.remaining()) {
-        let mut next = Some(0);
-        while let Some(after) = next {
-            let orders;
-            (orders, next) = read_orders(app, date.id, after, PAGE_BOOKINGS).await?;
-            if date.id == season.next().id {
-                next_event = next_event.or_else(|| orders.first().map(|it| event_of(it.id)));
-            }
-            let orphans = orders.iter().filter(|order| {
-                let record =
-                    order.ledger.season.as_deref().filter(|_| order.state == BookingState::Held);
-                let lead =
-                    record.filter(|it| it.season == season.id && it.renewal).and_then(|it| it.lead);
-                lead.is_some_and(|lead| Some(event_of(lead)) != next_event)
-            });
-            let releases = Vec::from_iter(
-                orphans.map(|it| app.inventory.release(it.id, CLUSTER, request.step_key())),
-            );
-            for released in join_all(releases).await {
-                optional(released)?;
-            }
-        }
-    }
-    Ok(())
 }

@@ -131,6 +131,7 @@ pub async fn hold(
     let (next, reserved) = match date_of_repeat(call, season).await? {
         Some(date) => (date, GuestPlaces::default()),
         None => {
+            season.check_not_being_deleted()?;
             Plans::read(app, season).await?.check(&record)?;
             (season.next(), Box::pin(check_sale(call, season, cart, sold)).await?)
         }

@@ -1,36 +1,44 @@
 //! Holds all dates of a season ticket, and keeps them together until they are paid.
 //!
 //! The code handles these failures:
-//! - A later date refuses: a new buyer's holds are released. A renewal stays, and is completed when it is opened again.
+//! - A later date refuses: a new buyer's holds are released. A renewal stays, and its caller decides.
 //! - The server crashes, or two tabs do the same: the further dates have keys that follow from the lead.
 //! - A date is cancelled or begins before the payment: the lead is linked again. The payment's amount shows the change.
-//! - A change of a renewal stops between two dates: whoever opens or pays it first makes all dates meet its terms.
-//! - A renewal is declined while its dates are being held: the server that holds them releases them again.
+//! - A renewal is declined or expires while its dates are being held: the server that holds them releases them again.
 
 use std::sync::Arc;
 
 use api_base::problem::Problem;
 use api_base::time;
-use api_domain::owner::StoredOrder;
+use api_domain::owner::{StoredOrder, buyer_email};
 use api_domain::places::{PlaceKind, places as booked_places};
 use api_domain::purchase::Purchase;
 use futures_util::future::{join_all, try_join_all};
 use rowlock_client::imports::{BarcodeHash, barcode_hash};
 use rowlock_client::seasons::{SeasonDate, SeasonHold, SeasonOptions};
-use rowlock_client::types::{Booking, BookingId, BookingState, Event, EventId, RequestKey};
+use rowlock_client::types::{
+    Booking, BookingId, BookingState, Event, EventId, EventState, RequestKey,
+};
 use rowlock_client::{Answered, CLUSTER, Error, Position, Principal};
+use rowlock_facts::attributes::keys;
 use rowlock_facts::attributes::names::{RenewalRecord, SeasonRecord};
-use rowlock_facts::attributes::{Patch, keys};
 use rowlock_proto::ErrorCode;
 
+pub use super::release::release;
 use super::renewal_terms::RenewalTerms;
 use super::stock::{Plans, shared_channels};
-use super::{Season, SeasonStatus, concessions, no_season_ticket};
+use super::{
+    Season, SeasonStatus, concessions, no_season_ticket, renewal_amendment, subject_of,
+    unless_refused,
+};
 use crate::access::find::{event_with, optional};
 use crate::access::purchases;
 use crate::app::{App, Call};
-use crate::card_codes;
 use crate::request::Request;
+use crate::{card_codes, operations};
+
+/// The booking of one date of a season ticket, with that date.
+pub type HeldDate = (StoredOrder, Arc<Event>);
 
 /// True for every date of a season ticket, and for few other bookings. Only [`StoredOrder::ledger`] can tell them apart.
 pub fn may_be_of_season(booking: &Booking) -> bool {
@@ -41,6 +49,23 @@ pub fn may_be_of_season(booking: &Booking) -> bool {
 pub(crate) fn is_open_renewal(order: &StoredOrder) -> bool {
     order.state == BookingState::Held
         && order.ledger.season.as_ref().is_some_and(|it| it.renewal && it.lead.is_none())
+}
+
+/// True for the lead of an open renewal that names no further dates.
+pub(crate) fn is_incomplete(lead: &StoredOrder) -> bool {
+    is_open_renewal(lead) && lead.ledger.season.as_ref().is_some_and(|it| it.parts.is_empty())
+}
+
+/// Lets the subscriber find a renewal by its email address, and lets an export or an erasure reach it.
+pub(crate) async fn list_under_address(app: &App, lead: &StoredOrder) -> Result<(), Error> {
+    if buyer_email(lead).is_none() {
+        return Ok(());
+    }
+    // Subscribers who share an address may create its list at the same moment.
+    match app.inventory.list_again(lead.id).await {
+        Err(Error::Refused(_)) => app.inventory.list_again(lead.id).await,
+        listed => listed,
+    }
 }
 
 /// True for the lead of a renewal whose offer failed and was taken back, so that the subscriber never got it.
@@ -87,7 +112,7 @@ pub struct SeasonTicket {
     /// As the lead records it.
     pub record: SeasonDate,
     /// The lead comes first.
-    pub dates: Vec<(StoredOrder, Arc<Event>)>,
+    pub dates: Vec<HeldDate>,
 }
 
 impl SeasonTicket {
@@ -95,7 +120,7 @@ impl SeasonTicket {
         &self.dates[0].0
     }
 
-    pub fn parts(&self) -> &[(StoredOrder, Arc<Event>)] {
+    pub fn parts(&self) -> &[HeldDate] {
         &self.dates[1..]
     }
 
@@ -125,6 +150,19 @@ impl SeasonTicket {
         Box::pin(Self::of(app, &purchases::of(app, named).await?)).await
     }
 
+    /// Returns the season ticket that a booking is known to be a date of.
+    pub(crate) async fn read_by_id(app: &App, id: BookingId) -> Result<Self, Problem> {
+        let named = app.inventory.order_with_event(id).await?.value;
+        let purchase = Box::pin(purchases::of(app, named)).await?;
+        Box::pin(Self::of(app, &purchase)).await?.ok_or_else(no_season_ticket)
+    }
+
+    /// True if the lead names a part for each further date that remains, and no others.
+    pub(super) fn has_all_dates(&self, season: &Season) -> bool {
+        let wanted = further_dates(season, self.lead()).map(|date| date.id);
+        !self.parts().is_empty() && wanted.eq(self.parts().iter().map(|(_, date)| date.id))
+    }
+
     /// Returns the season ticket with which a purchase began. If a restore has lost its lead, one date stands alone.
     pub(crate) async fn of(app: &App, purchase: &Purchase) -> Result<Option<Self>, Error> {
         let lead = purchase.root();
@@ -147,30 +185,20 @@ impl SeasonTicket {
         if lead.state != BookingState::Held {
             return Ok(Some(ticket));
         }
-        let season = Season::read(app, &ticket.record.season).await?.value;
-        let season = season.for_hold(app, lead).await?;
-        let is_complete = further_dates(&season, lead)
-            .map(|it| it.id)
-            .eq(ticket.parts().iter().map(|it| it.1.id));
-        let types = concessions::of_order(&season, lead);
-        let terms = Box::pin(RenewalTerms::read(app, &season, lead)).await?;
-        let meets_terms = terms.as_ref().is_none_or(|terms| {
-            ticket.dates.iter().all(|(order, date)| terms.are_met_by(order, date))
-        });
+        if ticket.record.renewal {
+            return Box::pin(renewal_amendment::settled(app, ticket)).await.map(Some);
+        }
 
-        let mut ticket = if is_complete && !ticket.parts().is_empty() && meets_terms {
+        let season = Season::read(app, &ticket.record.season).await?.value;
+        season.check_not_being_deleted()?;
+        let season = season.for_hold(app, lead).await?;
+        let types = concessions::of_order(&season, lead);
+        let mut ticket = if ticket.has_all_dates(&season) {
             ticket
         } else {
-            match &terms {
-                Some(terms) => terms.check_plans()?,
-                None => Plans::read(app, &season).await?.check(&ticket.record)?,
-            }
-            Box::pin(complete_with(app, &season, lead, terms.as_ref())).await?
+            Plans::read(app, &season).await?.check(&ticket.record)?;
+            Box::pin(complete(app, &season, lead)).await?
         };
-        // The terms of a renewal include its types.
-        if terms.is_some() {
-            return Ok(Some(ticket));
-        }
 
         // A hold keeps a concession that the season has removed since, as long as all its dates have it.
         let held_with = concessions::as_offered(&season, ticket.lead());
@@ -200,14 +228,10 @@ impl SeasonTicket {
         }
 
         let season = Season::read(app, &ticket.record.season).await?.value;
-        let terms = Box::pin(RenewalTerms::read(app, &season, ticket.lead())).await?;
-        let season = terms.as_ref().map_or(season, RenewalTerms::priced_season);
         let known = |name: &String| season.concession(name).map(|it| it.name.clone());
         let types = Vec::from_iter(names.iter().map(|name| known(name).unwrap_or_default()));
-        if let Some(old) = &terms {
-            let mut new = old.clone();
-            new.types.clone_from(&types);
-            Box::pin(new.check_type_limits(app, old)).await?;
+        if ticket.record.renewal {
+            return Box::pin(renewal_amendment::set_types(call, &season, ticket, types)).await;
         }
 
         Box::pin(ticket.give_types(app, &season, &types, request)).await?;
@@ -292,112 +316,161 @@ pub(crate) async fn complete(
     lead: &StoredOrder,
 ) -> Result<SeasonTicket, Problem> {
     let terms = Box::pin(RenewalTerms::read(app, season, lead)).await?;
-    Box::pin(complete_with(app, season, lead, terms.as_ref())).await
-}
+    let terms = terms.as_ref();
+    let parts = Box::pin(hold_parts(app, season, lead, terms)).await?;
 
-/// Holds one further date. The date of a renewal is also amended, unless it meets the terms.
-async fn hold_part(
-    app: &App,
-    (season, event): (&Season, &Event),
-    (mut hold, key): (SeasonHold, RequestKey),
-    types: &[String],
-    cards: Vec<BarcodeHash>,
-    terms: Option<&RenewalTerms>,
-) -> Result<StoredOrder, Error> {
-    hold.date.cards.clone_from(&cards);
-    let priced = terms.map(RenewalTerms::priced_season);
-    let season = priced.as_ref().unwrap_or(season);
-    if let Some(terms) = terms {
-        hold.date.seats = terms.seats_on(event.id);
-        hold.prices = season.shares(event);
+    // Only an operation may give a date other places, since this reading may be older than a change.
+    if terms.is_some_and(|terms| parts.iter().any(|(part, _)| !terms.are_held_by(part))) {
+        return Err(Problem::new(ErrorCode::BookingStateConflict, "the renewal is being changed"));
     }
 
-    let held = Box::pin(hold_date(app, (season, event), (hold, types), CLUSTER.into(), key));
-    let held = held.await?.value;
-    match terms {
-        Some(terms) => terms.apply(app, (held, event), cards).await,
-        None => Ok(held),
-    }
+    let key = request_of(season, lead).step_key();
+    Box::pin(link(app, season, (lead, parts), terms, key)).await
 }
 
-/// Releases the further dates of a renewal if it was declined meanwhile. Holds that can't be released expire.
-async fn release_if_declined(app: &App, request: &Request, lead: BookingId, parts: &[BookingId]) {
-    let found = app.inventory.order(lead).await;
-    if found.is_ok_and(|it| it.value.state == BookingState::Released) {
-        drop(release_all(app, request, lead, parts).await);
-    }
+fn request_of(season: &Season, lead: &Booking) -> Request {
+    Request::of_season(&season.id, lead.id.to_string())
 }
 
-/// Like [`complete`], with the terms that a renewal is to have. The lead is amended first, which stops any payment.
-pub(crate) async fn complete_with(
-    app: &App,
-    season: &Season,
-    lead: &StoredOrder,
-    terms: Option<&RenewalTerms>,
-) -> Result<SeasonTicket, Problem> {
-    let first = season.dates.iter().find(|it| it.id == lead.event).ok_or_else(Problem::internal)?;
+/// Returns the record of a lead, with the places that a renewal is to have.
+fn record_with(lead: &StoredOrder, terms: Option<&RenewalTerms>) -> Result<SeasonDate, Problem> {
     let mut record = lead.ledger.season.as_deref().ok_or_else(Problem::internal)?.clone();
     if let Some(terms) = terms {
         record.seats.clone_from(&terms.seats);
         record.standing.clone_from(&terms.standing);
     }
-    let request = Request::of_season(&season.id, lead.id.to_string());
+    Ok(record)
+}
+
+fn cards_on(date: EventId, codes: &[String]) -> Vec<BarcodeHash> {
+    codes.iter().map(|code| barcode_hash(date, code)).collect()
+}
+
+/// Returns the hold of each further date. It makes those that are missing, and leaves the others as they are.
+pub(super) async fn hold_parts(
+    app: &App,
+    season: &Season,
+    lead: &StoredOrder,
+    terms: Option<&RenewalTerms>,
+) -> Result<Vec<HeldDate>, Problem> {
+    let record = record_with(lead, terms)?;
     let codes = card_codes::codes_of_sale(app, lead, &record);
-    let cards_of =
-        |event: EventId| Vec::from_iter(codes.iter().map(|code| barcode_hash(event, code)));
+    let priced = terms.map(RenewalTerms::priced_season);
+    let priced = priced.as_ref().unwrap_or(season);
+    let types = terms.map_or_else(|| concessions::of_order(season, lead), |it| it.types.clone());
 
-    let mut lead = lead.clone();
-    if let Some(terms) = terms {
-        let amended = Box::pin(terms.apply(app, (lead, first.as_ref()), cards_of(first.id))).await;
-        lead = amended.map_err(|error| on_date(Problem::of_event(error, first.id), first))?;
-    }
-    let lead = &lead;
-
-    let types = concessions::of_order(season, lead);
     let dates = Vec::from_iter(further_dates(season, lead));
-    let holds = Vec::from_iter(dates.iter().map(|event| {
-        let (mut hold, key) = part_hold(season, lead, &record, event);
-        if record.renewal {
+    let mut holds = Vec::new();
+    for &date in &dates {
+        let (mut hold, key) = part_hold(priced, lead, &record, date);
+        hold.date.cards = cards_on(date.id, &codes);
+        if let Some(terms) = terms {
             // Many renewals are never paid, so their further dates get the buyer with the payment.
-            hold.buyer = None;
+            (hold.date.seats, hold.buyer) = (terms.seats_on(date.id), None);
         }
-        Box::pin(hold_part(app, (season, event), (hold, key), &types, cards_of(event.id), terms))
-    }));
-    let (mut parts, mut failure) = (Vec::new(), dates.is_empty().then(ended));
-    for (held, event) in join_all(holds).await.into_iter().zip(dates) {
+        let held = hold_date(app, (priced, &**date), (hold, &types[..]), CLUSTER.into(), key);
+        holds.push(Box::pin(held));
+    }
+
+    let mut parts = Vec::new();
+    let mut problems = Vec::from_iter(dates.is_empty().then(ended));
+    for (held, date) in join_all(holds).await.into_iter().zip(dates) {
         match held {
-            Ok(held) => parts.push((held, Arc::clone(event))),
+            Ok(held) => parts.push((held.value, Arc::clone(date))),
             Err(error) => {
                 let mut problem = Problem::of_event(error, lead.event);
                 if record.renewal && problem.code() == ErrorCode::SeatTaken {
                     "a seat of this renewal is not free; ask the box office"
                         .clone_into(&mut problem.detail);
                 }
-                failure.get_or_insert_with(|| on_date(problem, event));
+                problems.push(on_date(problem, date));
             }
         }
     }
-    let ids = Vec::from_iter(parts.iter().map(|it| it.0.id));
-    if let Some(problem) = failure {
-        if record.renewal {
-            Box::pin(release_if_declined(app, &request, lead.id, &ids)).await;
-        } else if problem.status().is_client_error() {
-            // Holds that can't be released expire.
-            drop(release_all(app, &request, lead.id, &ids).await);
+    let Some(problem) = problems.into_iter().next() else { return Ok(parts) };
+
+    let (request, ids) = (request_of(season, lead), ids_of(&parts));
+    if record.renewal {
+        Box::pin(release_if_ended(app, &request, lead.id, &ids)).await?;
+    } else if problem.status().is_client_error() {
+        // Holds that can't be released expire.
+        drop(release_all(app, &request, lead.id, &ids).await);
+    }
+    Err(problem.after_side_effect())
+}
+
+fn ids_of(dates: &[HeldDate]) -> Vec<BookingId> {
+    dates.iter().map(|(order, _)| order.id).collect()
+}
+
+/// Gives all dates of a renewal its `terms`, with amendments under `key`, and links the parts to their lead.
+pub(super) async fn link(
+    app: &App,
+    season: &Season,
+    (lead, parts): (&StoredOrder, Vec<HeldDate>),
+    terms: Option<&RenewalTerms>,
+    key: RequestKey,
+) -> Result<SeasonTicket, Problem> {
+    let ids = ids_of(&parts);
+    let linked = Box::pin(amend_and_link(app, season, (lead, parts), terms, key)).await;
+    if terms.is_some() && linked.is_err() {
+        Box::pin(release_if_ended(app, &request_of(season, lead), lead.id, &ids)).await?;
+    }
+    linked
+}
+
+async fn amend_and_link(
+    app: &App,
+    season: &Season,
+    (lead, mut parts): (&StoredOrder, Vec<HeldDate>),
+    terms: Option<&RenewalTerms>,
+    key: RequestKey,
+) -> Result<SeasonTicket, Problem> {
+    let first = season.dates.iter().find(|it| it.id == lead.event).ok_or_else(Problem::internal)?;
+    let codes = card_codes::codes_of_sale(app, lead, &record_with(lead, terms)?);
+
+    // The lead comes last, so it never has a later deadline than a part, and shows whether all dates were amended.
+    if let Some(terms) = terms {
+        let mut amendments = Vec::new();
+        for (part, date) in &parts {
+            let cards = cards_on(date.id, &codes);
+            amendments.push(Box::pin(terms.apply(app, (part.clone(), &**date), cards, key)));
         }
-        return Err(problem.after_side_effect());
+        let amended = join_all(amendments).await;
+        for ((part, date), amended) in parts.iter_mut().zip(amended) {
+            *part = amended.map_err(|error| on_date(Problem::of_event(error, lead.event), date))?;
+        }
+
+        let cards = cards_on(first.id, &codes);
+        let amended = Box::pin(terms.apply(app, (lead.clone(), &**first), cards, key)).await;
+        amended.map_err(|error| on_date(Problem::of_event(error, first.id), first))?;
     }
-    let linked = app
-        .inventory
-        .link_season(lead.id, ids.clone(), cards_of(lead.event), CLUSTER, request.step_key())
-        .await;
-    if record.renewal && linked.is_err() {
-        Box::pin(release_if_declined(app, &request, lead.id, &ids)).await;
-    }
+
+    let (cards, key) = (cards_on(first.id, &codes), request_of(season, lead).step_key());
+    let linked = app.inventory.link_season(lead.id, ids_of(&parts), cards, CLUSTER, key).await;
     let lead = linked.map_err(|error| Problem::of_booking(error, lead).after_side_effect())?.value;
+
     let record = lead.ledger.season.as_deref().cloned().unwrap_or_default();
     parts.insert(0, (lead, Arc::clone(first)));
     Ok(SeasonTicket { record, dates: parts })
+}
+
+/// Releases the further dates of a renewal if it was declined or has expired meanwhile. If its first date was cancelled
+/// instead, they stay held for its move.
+async fn release_if_ended(
+    app: &App,
+    request: &Request,
+    lead: BookingId,
+    parts: &[BookingId],
+) -> Result<(), Problem> {
+    let lead = app.inventory.order(lead).await?.value;
+    let has_ended = lead.state == BookingState::Expired
+        || (lead.state == BookingState::Released
+            && app.inventory.event(lead.event).await?.value.state != EventState::Cancelled);
+    if has_ended {
+        release_parts(app, request, parts).await?;
+    }
+    Ok(())
 }
 
 /// Returns the lead and the terms of a renewal, as they are once all its dates are held. Returns `None` if a date refuses,
@@ -408,18 +481,22 @@ pub(crate) async fn offered_terms(
 ) -> Result<Option<(StoredOrder, RenewalTerms)>, Problem> {
     let Some(record) = lead.ledger.season.as_deref() else { return Ok(None) };
 
+    let Some(season) = Season::read_if_exists(app, &record.season).await? else { return Ok(None) };
+
     // A lead names its parts only once all are held, so the emails of a large offer need not read them.
     let mut lead = lead.clone();
-    if record.parts.is_empty() {
-        let opened = Box::pin(SeasonTicket::open(app, &lead)).await;
-        lead = match opened {
-            Ok(Some(_)) => app.inventory.order_with_event(lead.id).await?.value,
-            Err(problem) if problem.status().is_server_error() => return Err(problem),
-            Ok(None) | Err(_) => return Ok(None),
-        };
+    if is_incomplete(&lead) {
+        // The feed is ahead of the offer. Holding the same dates is faster than waiting for it.
+        if unless_refused(Box::pin(complete(app, &season, &lead)).await)?.is_none() {
+            // The obstacle may be gone before the offer meets it, and then the email is owed.
+            drop(operations::settle(app, subject_of(&season.id)).await);
+        }
+        lead = app.inventory.order_with_event(lead.id).await?.value;
+        if is_incomplete(&lead) {
+            return Ok(None);
+        }
     }
 
-    let season = Season::read(app, &record.season).await?.value;
     if !is_open_renewal(&lead) || season.status() == SeasonStatus::Ended {
         return Ok(None);
     }
@@ -434,7 +511,7 @@ pub(crate) fn on_date(mut problem: Problem, event: &Event) -> Problem {
 }
 
 /// Returns the holds that must be paid with `lead`, each with its buyer; none unless it leads a season ticket.
-/// If that amends a renewal, such as to the season's corrected prices, `lead` becomes the amended hold.
+/// If a change of a renewal had to be finished first, `lead` becomes the amended hold.
 pub(crate) async fn parts_to_pay(app: &App, lead: &mut Booking) -> Result<Vec<Booking>, Problem> {
     let ticket = SeasonTicket::open(app, lead).await?.filter(|it| it.lead().id == lead.id);
     // A renewal that was never completed has no parts, so its amount would look wrong.
@@ -474,28 +551,23 @@ async fn release_all(
     parts: &[BookingId],
 ) -> Result<Position, Error> {
     let released = app.inventory.release(lead, CLUSTER, request.step_key()).await?;
-    let releases = Vec::from_iter(
-        parts.iter().map(|&it| app.inventory.release(it, CLUSTER, request.step_key())),
-    );
-    let is_known =
-        join_all(releases).await.into_iter().all(|it| matches!(it, Ok(_) | Err(Error::Refused(_))));
-    if is_known { Ok(released.at) } else { Err(Error::Unknown) }
+    release_parts(app, request, parts).await.map_err(|_| Error::Unknown)?;
+    Ok(released.at)
 }
 
-/// Releases all dates of an unpaid season ticket. The caller must have the right to one.
-pub async fn release(call: &Call, ticket: &SeasonTicket) -> Result<Position, Error> {
-    let (Call { app, caller, request }, lead) = (call, ticket.lead());
-    let at = Box::pin(release_dates(app, request, ticket)).await?;
-
-    // A renewal whose first date is cancelled holds only its other dates.
-    let was_open = ticket.dates.iter().any(|(date, _)| date.state == BookingState::Held);
-    if ticket.record.renewal && was_open && caller.order.is_none() {
-        // The mark only chooses the words of the renewal's page, so the release stands without it.
-        let patch = Patch::default().set_flag(keys::renewal::WITHDRAWN, true);
-        let record = RenewalRecord::of(lead.user);
-        drop(app.set_attributes(record, patch, CLUSTER, request.step_key()).await);
+/// Releases those of these holds that have not ended.
+pub(crate) async fn release_parts(
+    app: &App,
+    request: &Request,
+    parts: &[BookingId],
+) -> Result<(), Problem> {
+    let releases = Vec::from_iter(
+        parts.iter().map(|&part| app.inventory.release(part, CLUSTER, request.step_key())),
+    );
+    for released in join_all(releases).await {
+        unless_refused(released)?;
     }
-    Ok(at)
+    Ok(())
 }
 
 /// True if staff have ended a released renewal, or have deleted its season.
@@ -507,15 +579,20 @@ pub async fn was_withdrawn(app: &App, renewal: &Booking, season: &str) -> Result
     Ok(app.fresh_attributes(SeasonRecord::of(season)).await?.is_empty())
 }
 
-/// Like [`release`], without a caller.
+/// Releases all dates of an unpaid season ticket. It is for work that is repeated until it has succeeded.
 pub(crate) async fn release_dates(
     app: &App,
     request: &Request,
     ticket: &SeasonTicket,
 ) -> Result<Position, Error> {
+    let parts = Box::pin(part_ids(app, ticket)).await?;
+    release_all(app, request, ticket.lead().id, &parts).await
+}
+
+/// Returns the further holds of a season ticket, also if its lead does not name them.
+pub(crate) async fn part_ids(app: &App, ticket: &SeasonTicket) -> Result<Vec<BookingId>, Error> {
     let lead = ticket.lead();
     let mut parts = ticket.record.parts.clone();
-    // If one date has refused, the others are held although the lead names none.
     if parts.is_empty()
         && let Some(season) = Box::pin(Season::cached(app, &ticket.record.season)).await?
     {
@@ -524,7 +601,7 @@ pub(crate) async fn release_dates(
         }));
         parts.extend(try_join_all(reads).await?.into_iter().flatten().map(|it| it.id));
     }
-    release_all(app, request, lead.id, &parts).await
+    Ok(parts)
 }
 
 /// Extends the other dates, if the hold that was just extended is one of a season ticket.

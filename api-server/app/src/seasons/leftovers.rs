@@ -8,26 +8,27 @@ use rowlock_client::terms::Channel;
 use rowlock_client::types::EventId;
 use rowlock_types::SEATS_PER_BLOCKING_MAX;
 
-use crate::access::find::optional;
-use crate::app::{App, Call};
+use super::unless_refused;
+use crate::app::App;
+use crate::operations::Run;
 
 /// The closing time that tells a deleted season's channel from an organiser's own. It is stored, so it must not change.
 const CLOSED_MS: u64 = 1;
 
 /// Gives the seats of a season's channel to the sale of single tickets. A date that is over or cancelled refuses, and
 /// sells nothing any more.
-pub(super) async fn leave(call: &Call, date: EventId, name: &str) -> Result<(), Problem> {
-    let Call { app, caller, request } = call;
+pub(super) async fn leave(run: &Run, date: EventId, name: &str) -> Result<(), Problem> {
+    let Run { app, request, by, .. } = run;
     let channels = app.inventory.terms(date, 0, 0).await?.value.channels;
     let Some((_, _, kept)) = channels.into_iter().find(|it| it.0.name == name) else {
         return Ok(());
     };
 
     for seats in kept.chunks(SEATS_PER_BLOCKING_MAX) {
-        optional(app.inventory.free_seats(date, seats, caller.user, request.step_key()).await)?;
+        unless_refused(app.inventory.free_seats(date, seats, *by, request.step_key()).await)?;
     }
     let channel = Channel { name: name.to_owned(), closes_ms: CLOSED_MS, ..Channel::default() };
-    optional(app.inventory.put_channel(date, channel, caller.user, request.step_key()).await)?;
+    unless_refused(app.inventory.put_channel(date, channel, *by, request.step_key()).await)?;
     Ok(())
 }
 

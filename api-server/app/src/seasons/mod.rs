@@ -10,16 +10,18 @@
 
 pub mod cards;
 pub mod concessions;
+pub mod creation;
 pub(crate) mod deadline;
 pub(crate) mod guards;
 pub(crate) mod hall_history;
 pub mod holds;
-pub(crate) mod incomplete_renewals;
 mod labels;
 mod leftovers;
+pub(crate) mod release;
 pub mod removal;
+pub(crate) mod renewal_amendment;
 pub mod renewal_fate;
-pub(crate) mod renewal_payment;
+pub(crate) mod renewal_moves;
 pub(crate) mod renewal_reference;
 pub(crate) mod renewal_terms;
 pub(crate) mod same_seats;
@@ -38,10 +40,10 @@ use api_domain::owner::StoredOrder;
 use futures_util::future::try_join_all;
 use rowlock_client::types::{Event, EventId, EventState, OrganisationId};
 use rowlock_client::{Answered, Error};
-use rowlock_facts::attributes::AttributesOf;
 use rowlock_facts::attributes::keys::{self, season as key};
 use rowlock_facts::attributes::names::{SeasonList, SeasonRecord};
 use rowlock_facts::attributes::values::Concession;
+use rowlock_facts::attributes::{AttributesOf, Holder as _};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::currency::steps;
 use serde::Serialize;
@@ -50,8 +52,28 @@ use utoipa::ToSchema;
 use crate::access::{self, Permission};
 use crate::app::App;
 use crate::identity::caller::Caller;
+use crate::operations::Subject;
 
-fn not_found() -> Problem {
+/// Each renewal sends the commands of all its dates at once. Other buyers wait behind these.
+pub(crate) const CONCURRENT_RENEWALS_MAX: usize = 16;
+
+/// Returns the subject of the operations that change a whole season.
+pub(crate) fn subject_of(season: &str) -> Subject {
+    let holder = SeasonRecord::of(season).stored();
+    Subject::new(holder.slot(), holder.row().map_or(0, |(_, id)| id))
+}
+
+/// Turns a refusal into `None`, for a step after an operation's decision. An outage stays an error, so that it is retried.
+pub(crate) fn unless_refused<T>(
+    result: Result<T, impl Into<Problem>>,
+) -> Result<Option<T>, Problem> {
+    match result.map_err(Into::<Problem>::into) {
+        Err(problem) if problem.status().is_server_error() => Err(problem),
+        other => Ok(other.ok()),
+    }
+}
+
+pub(crate) fn not_found() -> Problem {
     Problem::new(ErrorCode::SeasonNotFound, "there is no season with this id")
 }
 
@@ -87,6 +109,7 @@ pub struct Season {
     pub opens_ms: u64,
     pub kept_until_ms: u64,
     pub is_paused: bool,
+    is_being_deleted: bool,
     /// The date that holds the renewals, and their latest deadline.
     pub renewals: Option<(EventId, u64)>,
     /// Numbers of seats and areas in the plan that all dates had. Later ones may differ between dates.
@@ -116,6 +139,7 @@ impl Season {
             opens_ms: stored.get(key::OPENS)?.unwrap_or(0),
             kept_until_ms: stored.get(key::KEPT_UNTIL)?.unwrap_or(0),
             is_paused: stored.has(key::PAUSED),
+            is_being_deleted: stored.has(key::BEING_DELETED),
             renewals: stored.get(key::RENEWAL_DATE)?.zip(stored.get(key::RENEW_UNTIL)?),
             common: stored.get(key::SEATS)?.zip(stored.get(key::AREAS)?).unwrap_or_default(),
             now_ms,
@@ -130,6 +154,31 @@ impl Season {
         let at = found.first().ok_or_else(not_found)?.at;
         let dates = found.into_iter().map(|it| Arc::new(it.value)).collect();
         Ok(Answered { value: Self::of(id, &stored, dates, time::now(at).ms())?, at })
+    }
+
+    /// Returns `None` if the season was deleted.
+    pub(crate) async fn read_if_exists(app: &App, id: &str) -> Result<Option<Self>, Problem> {
+        match Box::pin(Self::read(app, id)).await {
+            Err(problem) if problem.code() == ErrorCode::SeasonNotFound => Ok(None),
+            read => Ok(Some(read?.value)),
+        }
+    }
+
+    /// Refuses a hold or a payment, which would stop the season's deletion halfway.
+    pub(crate) fn check_not_being_deleted(&self) -> Result<(), Problem> {
+        if self.is_being_deleted {
+            return Err(Problem::new(ErrorCode::SalePaused, "the season is being deleted"));
+        }
+        Ok(())
+    }
+
+    /// Returns the id of its organisation, as the goal of an operation stores it.
+    pub(crate) fn stored_organisation(&self) -> Option<u128> {
+        self.next().spec.organisation.map(|id| id.0)
+    }
+
+    pub(crate) fn is_cancelled(&self, date: EventId) -> bool {
+        self.dates.iter().any(|it| it.id == date && it.state == EventState::Cancelled)
     }
 
     /// Returns the season as it was a moment ago, mostly without a read.
@@ -239,8 +288,7 @@ impl Season {
     /// in another way has none that are open, since its sale can't end before their deadline.
     fn has_lost_renewal_date(&self) -> bool {
         let Some((id, until_ms)) = self.renewals else { return false };
-        until_ms > self.now_ms
-            && self.dates.iter().any(|date| date.id == id && date.state == EventState::Cancelled)
+        until_ms > self.now_ms && self.is_cancelled(id)
     }
 
     pub fn status(&self) -> SeasonStatus {

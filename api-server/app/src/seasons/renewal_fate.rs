@@ -7,10 +7,9 @@ use api_base::problem::Problem;
 use api_base::words::fold;
 use rowlock_client::Error;
 use rowlock_client::seasons::SeasonDate;
-use rowlock_client::types::{Booking, BookingId, BookingState, EventId, EventState};
+use rowlock_client::types::{Booking, BookingId, BookingState};
 use rowlock_facts::attributes::keys::renewal as key;
 use rowlock_facts::attributes::names::RenewalRecord;
-use rowlock_proto::ErrorCode;
 
 use super::{Season, SeasonStatus};
 use crate::access::find::optional;
@@ -22,9 +21,9 @@ pub enum Fate {
     Current,
     /// Its first date is cancelled, and it still holds the others. It is about to be offered on the next date.
     Waiting,
-    /// Its first date is cancelled, and it has given up the others for a new lead, which a taken seat may have prevented.
+    /// Its first date is cancelled, and it has handed the others to a new lead, or has begun to.
     Moved,
-    /// Its first date is cancelled, and it has no other that could tell whether it was open.
+    /// Its first date is cancelled, and it has no other that could tell whether it was open. No refusal is recorded.
     Unknown,
     /// The subscriber has declined it, or staff have withdrawn it.
     Declined,
@@ -43,10 +42,6 @@ pub(crate) fn may_be_same_name(one: &str, other: &str) -> bool {
     one.is_empty() || other.is_empty() || fold(one) == fold(other)
 }
 
-fn is_cancelled(season: &Season, date: EventId) -> bool {
-    season.dates.iter().any(|it| it.id == date && it.state == EventState::Cancelled)
-}
-
 /// Returns the state of the first part whose date is not cancelled. A part that the cluster has deleted counts as released.
 async fn state_of_parts(
     app: &App,
@@ -57,7 +52,7 @@ async fn state_of_parts(
         let Some(found) = optional(app.inventory.booking(part).await)? else {
             return Ok(Some(BookingState::Released));
         };
-        if !is_cancelled(season, found.value.event) {
+        if !season.is_cancelled(found.value.event) {
             return Ok(Some(found.value.state));
         }
     }
@@ -71,7 +66,7 @@ impl Fate {
         lead: &Booking,
         record: &SeasonDate,
     ) -> Result<Self, Error> {
-        let has_lost_its_date = is_cancelled(season, lead.event);
+        let has_lost_its_date = season.is_cancelled(lead.event);
         if lead.state.was_sold() || lead.state.owns_seats() {
             return Ok(Self::Current);
         }
@@ -109,9 +104,9 @@ impl Fate {
         Ok(if has_lost_its_date && has_moved {
             Self::Moved
         } else if stored.get(key::NOTIFIED)?.is_some_and(|due_ms| due_ms >= lead.expires_ms) {
-            // Only the end of its season gives a released renewal the news that is otherwise due at its deadline.
-            Self::TooFewDates
-        } else if stored.has(key::WITHDRAWN) {
+            // A released renewal gets this news only if it was open until its season ended, or until its deadline.
+            if season.status() == SeasonStatus::Ended { Self::TooFewDates } else { Self::Lapsed }
+        } else if stored.has(key::DECLINED) || stored.has(key::WITHDRAWN) {
             Self::Declined
         } else {
             unmarked
@@ -125,9 +120,8 @@ impl Fate {
         record: Option<&SeasonDate>,
     ) -> Result<Option<Self>, Problem> {
         let Some(record) = record.filter(|it| it.renewal) else { return Ok(None) };
-        let season = match Box::pin(Season::read(app, &record.season)).await {
-            Err(problem) if problem.code() == ErrorCode::SeasonNotFound => return Ok(None),
-            read => read?.value,
+        let Some(season) = Season::read_if_exists(app, &record.season).await? else {
+            return Ok(None);
         };
 
         let fate = Box::pin(Self::of(app, &season, lead, record)).await?;

@@ -1,15 +1,14 @@
 //! The places, prices and deadline that each date of an unpaid renewal must have.
 //!
 //! They follow from stored facts alone: the lead has the places, concessions and deadline, the season has the prices, and
-//! the renewal's attributes have its substitutes and its own prices. So any server can finish an interrupted change.
+//! the renewal's attributes have its substitutes and its own prices.
 
 use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
 use api_domain::places::{PlaceKind, places};
 use rowlock_client::imports::BarcodeHash;
-use rowlock_client::key::request_key;
 use rowlock_client::seasons::{SeasonAmendment, TypedPrice};
-use rowlock_client::types::{BookingState, Event, EventId, UserId};
+use rowlock_client::types::{BookingState, Event, EventId, RequestKey, UserId};
 use rowlock_client::{CLUSTER, Error};
 use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::renewal as key;
@@ -17,22 +16,28 @@ use rowlock_facts::attributes::names::RenewalRecord;
 use rowlock_facts::attributes::values::Concession;
 use rowlock_proto::ErrorCode;
 use rowlock_proto::seat_map::flag;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::stock::Plans;
 use super::{Season, concessions};
-use crate::app::{App, Call};
+use crate::app::App;
+
+#[derive(Deserialize, Serialize)]
+#[serde(remote = "EventId")]
+struct StoredEvent(u128);
 
 /// A seat that stands in for a subscriber's own on one date.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub(crate) struct Substitute {
+    #[serde(with = "StoredEvent")]
     pub(crate) date: EventId,
     pub(crate) own_seat: u32,
     pub(crate) seat: u32,
 }
 
 /// The prices of all dates, by category, that a renewal keeps when those of its season change.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub(crate) struct OwnPrices {
     full: Vec<u64>,
     /// The season's concessions at the time when the renewal got its own price.
@@ -58,7 +63,7 @@ impl OwnPrices {
 }
 
 /// The exceptions that staff have made for one renewal.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 pub(crate) struct Exceptions {
     pub(crate) prices: Option<OwnPrices>,
     pub(crate) substitutes: Vec<Substitute>,
@@ -80,9 +85,10 @@ impl Exceptions {
 
     pub(crate) async fn write(
         &self,
-        Call { app, request, .. }: &Call,
+        app: &App,
         season: &Season,
         guest: UserId,
+        request_key: RequestKey,
     ) -> Result<(), Error> {
         let mut numbers = Vec::new();
         for (position, date) in (0..).zip(&season.dates) {
@@ -97,7 +103,7 @@ impl Exceptions {
             .set_or_remove(key::PRICES, own.map(|it| it.full.clone()))
             .set_or_remove(key::CONCESSIONS, concessions)
             .set_or_remove(key::SUBSTITUTES, (!numbers.is_empty()).then_some(numbers));
-        app.set_attributes(RenewalRecord::of(guest), patch, CLUSTER, request.step_key()).await
+        app.set_attributes(RenewalRecord::of(guest), patch, CLUSTER, request_key).await
     }
 
     /// Returns each of a subscriber's seats, or its substitute on this date.
@@ -109,6 +115,15 @@ impl Exceptions {
         };
         own_seats.iter().map(seat_for).collect()
     }
+}
+
+/// The terms of a renewal that a change can replace, as the goal of an operation stores them.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+pub(crate) struct Contents {
+    pub(crate) seats: Vec<u32>,
+    pub(crate) standing: Vec<u32>,
+    pub(crate) types: Vec<String>,
+    pub(crate) exceptions: Exceptions,
 }
 
 #[derive(Clone, Debug)]
@@ -132,29 +147,57 @@ impl RenewalTerms {
         season: &Season,
         lead: &StoredOrder,
     ) -> Result<Option<Self>, Error> {
-        let Some(record) = lead.ledger.season.as_deref().filter(|it| it.renewal) else {
+        if lead.ledger.season.as_ref().is_none_or(|it| !it.renewal) {
             return Ok(None);
-        };
+        }
+
         let exceptions = Exceptions::read(app, season, lead.user).await?;
+        let plans = Box::pin(Plans::read(app, season)).await?;
+        Ok(Self::of(season, plans, exceptions, lead))
+    }
+
+    /// Returns the terms that one date of a renewal records, with these exceptions.
+    pub(super) fn of(
+        season: &Season,
+        plans: Plans,
+        exceptions: Exceptions,
+        order: &StoredOrder,
+    ) -> Option<Self> {
+        let record = order.ledger.season.as_deref()?;
 
         // A hold that begins with a substitute names that as its own seat, until it is amended.
         let own_seat = |&seat: &u32| {
             let found =
-                exceptions.substitutes.iter().find(|it| (it.date, it.seat) == (lead.event, seat));
+                exceptions.substitutes.iter().find(|it| (it.date, it.seat) == (order.event, seat));
             found.map_or(seat, |it| it.own_seat)
         };
         let seats = record.seats.iter().map(own_seat).collect();
 
-        Ok(Some(Self {
+        Some(Self {
             season: season.clone(),
-            plans: Box::pin(Plans::read(app, season)).await?,
+            plans,
             exceptions,
             seats,
             standing: record.standing.clone(),
-            types: concessions::of_order(season, lead),
-            until_ms: lead.expires_ms,
+            types: concessions::of_order(season, order),
+            until_ms: order.expires_ms,
             is_extension: false,
-        }))
+        })
+    }
+
+    pub(crate) fn contents(&self) -> Contents {
+        Contents {
+            seats: self.seats.clone(),
+            standing: self.standing.clone(),
+            types: self.types.clone(),
+            exceptions: self.exceptions.clone(),
+        }
+    }
+
+    pub(super) fn set_contents(&mut self, contents: Contents) {
+        let Contents { seats, standing, types, exceptions } = contents;
+        (self.seats, self.standing, self.types) = (seats, standing, types);
+        self.exceptions = exceptions;
     }
 
     pub(crate) fn season_id(&self) -> &str {
@@ -267,14 +310,20 @@ impl RenewalTerms {
         order.expires_ms >= self.until_ms && self.match_places_of(order, date)
     }
 
+    /// True if the booking holds the places that its date is to have, whatever their concessions and prices.
+    pub(crate) fn are_held_by(&self, order: &StoredOrder) -> bool {
+        let seats = self.seats_on(order.event).into_iter().map(PlaceKind::Seat);
+        let wanted = seats.chain(self.standing.iter().copied().map(PlaceKind::Area));
+        places(order).map(|it| it.kind).eq(wanted)
+    }
+
     /// True if the date has these places, concessions and prices, whatever its deadline.
     pub(super) fn match_places_of(&self, order: &StoredOrder, date: &Event) -> bool {
-        let seats = self.seats_on(date.id).into_iter().map(PlaceKind::Seat);
-        let held = seats.chain(self.standing.iter().copied().map(PlaceKind::Area));
         let prices = self.priced(date).into_iter().map(|it| it.price);
 
         order.ledger.season.as_ref().is_some_and(|it| it.seats == self.seats)
-            && places(order).map(|it| (it.kind, it.price)).eq(held.zip(prices))
+            && self.are_held_by(order)
+            && places(order).map(|it| it.price).eq(prices)
             && concessions::of_order(&self.season, order) == self.types
     }
 
@@ -284,6 +333,7 @@ impl RenewalTerms {
         app: &App,
         (order, date): (StoredOrder, &Event),
         cards: Vec<BarcodeHash>,
+        request_key: RequestKey,
     ) -> Result<StoredOrder, Error> {
         if self.are_met_by(&order, date) {
             return Ok(order);
@@ -301,7 +351,7 @@ impl RenewalTerms {
             amendment.types = self.priced(date);
         }
 
-        let amend = app.inventory.amend_season_hold(order.id, amendment, CLUSTER, request_key());
+        let amend = app.inventory.amend_season_hold(order.id, amendment, CLUSTER, request_key);
         match Box::pin(amend).await {
             Ok(amended) => Ok(amended.value),
             Err(Error::Refused(_))

@@ -1,75 +1,38 @@
-//! Sets a season up, and changes its sale.
-//!
-//! The code handles these failures:
-//! - A seat is taken on one date: it is kept on none.
-//! - A seat is sold while the others are being kept: the rest is kept without it.
-//! - The server crashes: there is no season yet. Its first date has its id, so any retry completes it.
-//!   Without one, the kept seats go on sale at their time.
+//! A season's prices, times and kept seats: the checks and steps that its creation, its changes and its offers share.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use api_base::money::{self, Decimal};
 use api_base::problem::Problem;
 use api_base::time;
-use api_domain::places::PlaceKind;
 use futures_util::future::{join_all, try_join_all};
-use rowlock_client::combined::BOOKINGS_MAX;
+use rowlock_client::Error;
 use rowlock_client::terms::Channel;
-use rowlock_client::types::{Event, EventId, SeatState};
-use rowlock_client::{Answered, Error};
-use rowlock_facts::attributes::keys::event::{SEASONS, SOLD_BY_API};
-use rowlock_facts::attributes::keys::season_list::LAST_DATES;
-use rowlock_facts::attributes::keys::{SEASON_ID_PREFIX, season as key};
-use rowlock_facts::attributes::names::{SeasonList, SeasonRecord};
+use rowlock_client::types::{Event, EventId};
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::season as key;
+use rowlock_facts::attributes::names::SeasonRecord;
 use rowlock_facts::attributes::values::Concession;
-use rowlock_facts::attributes::{AttributesOf, Patch};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::currency::steps;
 use rowlock_types::SEATS_PER_BLOCKING_MAX;
-use rowlock_types::attributes::KEYS_MAX;
-use serde::Deserialize;
-use sha2::{Digest, Sha256};
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{Season, concessions, deadline, leftovers, stock};
-use crate::access::{self, Permission};
-use crate::app::{App, Call};
+use super::{Season, concessions, leftovers};
+use crate::app::App;
 use crate::events::details::parse_prices_in;
 use crate::events::open_renewals::OpenRenewals;
-use crate::fields::{CODE_BYTES_MAX, check_id, parse_time, parse_time_or_zero};
-use crate::layout::{Layout, SeatLabel, indexes_of_sections};
+use crate::fields::parse_time;
+use crate::layout::Layout;
+use crate::operations::Run;
 
 /// Attempts to keep seats, each without those that buyers took before it.
 const KEEP_TRIES: usize = 20;
 const CONCESSIONS_MAX: usize = 8;
 
 /// Prices by ticket type, and then by category.
-type ConcessionPrices = BTreeMap<String, BTreeMap<String, Decimal>>;
-
-#[derive(Debug, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct NewSeason {
-    /// Also the name of its channel in each date's reports.
-    #[schema(min_length = 1, max_length = 64)]
-    name: String,
-    /// Future events with one organiser, currency, hall and seating plan. They can't be changed later.
-    #[schema(min_items = 2, max_items = 32)]
-    event_ids: Vec<String>,
-    /// The price of all dates, for each category that has places. Each date adds its taxes, and none of its fees.
-    #[schema(value_type = BTreeMap<String, f64>)]
-    prices: BTreeMap<String, Decimal>,
-    /// Prices like `prices` for up to 8 ticket types, by name. Every date must have these types, and none as its first.
-    /// None may exceed `prices`.
-    #[schema(value_type = Option<BTreeMap<String, BTreeMap<String, f64>>>)]
-    concessions: Option<ConcessionPrices>,
-    /// Start of the online sale; at once if omitted. The dates' own starts don't apply.
-    sale_start_date: Option<String>,
-    /// Until then, seats that are free on all dates are sold only as season tickets. If omitted, none are kept.
-    keep_until: Option<String>,
-    /// The sections whose seats are kept; all if omitted. Standing places are not kept, but held from the offer of a renewal on.
-    keep_sections: Option<Vec<String>>,
-}
+pub(super) type ConcessionPrices = BTreeMap<String, BTreeMap<String, Decimal>>;
 
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -107,7 +70,7 @@ pub(crate) fn stored_prices(
 }
 
 /// Refuses concessions that a remaining date could not sell.
-async fn stored_concessions(
+pub(super) async fn stored_concessions(
     app: &App,
     season: &Season,
     given: &ConcessionPrices,
@@ -145,254 +108,62 @@ async fn stored_concessions(
     Ok(concessions)
 }
 
-/// Returns the dates in order, if the caller manages them all, and the time.
-async fn find_dates(
-    Call { app, caller, .. }: &Call,
-    ids: &[String],
-) -> Result<(Vec<Arc<Event>>, u64), Problem> {
-    if !(2..=BOOKINGS_MAX).contains(&ids.len()) {
-        return Err(Problem::field("eventIds", format!("must have 2 to {BOOKINGS_MAX} events")));
-    }
-    let (mut dates, mut now_ms) = (Vec::new(), 0);
-    for id in ids {
-        let found = access::event(app, id, caller, Permission::Manage).await?;
-        now_ms = time::now(found.at).ms();
-        dates.push(Arc::new(found.value));
-    }
-    dates.sort_by_key(|it| (it.spec.date_ms, it.id));
-    Ok((dates, now_ms))
-}
-
-/// True if the plans have the same categories, and the same labels for the places that all dates have.
-fn are_labelled_alike(first: &Layout, other: &Layout, (seats, areas): (u32, u32)) -> bool {
-    let label = |layout, place| {
-        let SeatLabel { section, row, seat_number, .. } = SeatLabel::of_place(layout, place);
-        (section, row, seat_number)
-    };
-    let mut places = (0..seats).map(PlaceKind::Seat).chain((0..areas).map(PlaceKind::Area));
-    first.map.categories.iter().map(|it| &it.name).eq(other
-        .map
-        .categories
-        .iter()
-        .map(|it| &it.name))
-        && places.all(|it| label(first, it) == label(other, it))
-}
-
-async fn is_name_taken(app: &App, season: &Season, date: EventId) -> Result<bool, Problem> {
-    let Some(channel) = leftovers::channel_of(app, date, &season.name).await? else {
-        return Ok(false);
-    };
-    let mut namesakes = app.fresh_attributes(date).await?.entries(SEASONS)?;
-    namesakes.retain(|(_, name)| *name == season.name);
-    if namesakes.is_empty() {
-        return Ok(!leftovers::is_leftover(&channel));
-    }
-    Ok(namesakes.iter().all(|(id, _)| *id != season.id))
-}
-
-/// Returns the id of the season that has this name and first date, or is to have them. The successor of a deleted season
-/// gets another id, since the keys of renewals follow from it.
-async fn id_of(call: &Call, first: EventId, name: &str) -> Result<String, Problem> {
-    let Call { app, request, .. } = call;
-    for (id, known) in app.fresh_attributes(first).await?.entries(SEASONS)? {
-        if known == name {
-            let dates = app.fresh_attributes(SeasonRecord::of(&id)).await?.get(key::DATES)?;
-            if dates.is_none_or(|dates| dates.first() == Some(&first)) {
-                return Ok(id);
-            }
-        }
-    }
-
-    let mut hash = Sha256::new().chain_update(first.to_bytes()).chain_update(name);
-    if leftovers::channel_of(app, first, name).await?.is_some() {
-        hash = hash.chain_update(request.id().to_be_bytes());
-    }
-    Ok(format!("{SEASON_ID_PREFIX}{}", hex::encode(&hash.finalize()[..12])))
-}
-
-/// True if a date has a channel of this name that can keep no seats any more.
-async fn has_released_channel(app: &App, season: &Season) -> Result<bool, Problem> {
-    for date in &season.dates {
-        if leftovers::channel_of(app, date.id, &season.name).await?.is_some_and(|it| it.released) {
-            return Ok(true);
-        }
-    }
-    Ok(false)
-}
-
-async fn check_dates(app: &App, season: &Season, layouts: &[Arc<Layout>]) -> Result<(), Problem> {
-    let first = &season.dates[0].spec;
-    for (at, date) in season.dates.iter().enumerate() {
-        let fault = if season.dates[..at].iter().any(|it| it.id == date.id) {
-            "is listed twice"
-        } else if !season.includes(date) {
-            "is over or cancelled"
-        } else if (date.spec.organisation, &date.spec.currency)
-            != (first.organisation, &first.currency)
-        {
-            "has another organiser or currency than the first date"
-        } else if date.spec.venue != first.venue {
-            "is in another hall than the first date"
-        } else if date.spec.map != first.map
-            && !are_labelled_alike(&layouts[0], &layouts[at], season.common)
-        {
-            "has other names for its seats or categories than the first date"
-        } else if app.fresh_attributes(date.id).await?.has(SOLD_BY_API) {
-            "is sold by an own shop, which can't sell season tickets"
-        } else if Box::pin(is_name_taken(app, season, date.id)).await? {
-            "has a season or channel of this name; choose another name"
-        } else {
-            continue;
-        };
-        let when = time::display(date.spec.date_ms, &date.spec.time_zone);
-        return Err(Problem::field(
-            "eventIds",
-            format!("has {} ({when}), which {fault}", date.spec.name),
-        ));
-    }
-    Ok(())
-}
-
-pub async fn create(call: &Call, new: NewSeason) -> Result<Answered<Season>, Problem> {
-    let Call { app, caller, request } = call;
-    let (dates, now_ms) = find_dates(call, &new.event_ids).await?;
-    check_id("name", &new.name, CODE_BYTES_MAX)?;
-    let id = Box::pin(id_of(call, dates[0].id, &new.name)).await?;
-    match app.fresh_attributes(SeasonRecord::of(&id)).await?.get(key::REQUEST)? {
-        None => {}
-        Some(known) if known == request.id() => return Season::read(app, &id).await,
-        Some(_) => {
-            return Err(Problem::new(
-                ErrorCode::AlreadyExists,
-                "these dates have a season of this name",
-            )
-            .with("field", "name".into()));
-        }
-    }
-    let layouts = try_join_all(Vec::from_iter(dates.iter().map(|it| app.layout_of(it)))).await?;
-    let fewest = |count: fn(&Layout) -> usize| {
-        let fewest = layouts.iter().map(|layout| count(layout)).min().unwrap_or(0);
-        u32::try_from(fewest).unwrap_or(u32::MAX)
-    };
-    let mut stored = AttributesOf::default()
-        .with(key::NAME, new.name)
-        .with(key::DATES, dates.iter().map(|date| date.id).collect())
-        .with(
-            key::PRICES,
-            stored_prices("prices", &new.prices, &layouts[0], &dates[0].spec.currency)?,
-        )
-        .with(key::SEATS, fewest(Layout::seat_count))
-        .with(key::AREAS, fewest(|layout| layout.map.areas.len()))
-        .with(key::OPENS, parse_time_or_zero("saleStartDate", new.sale_start_date.as_deref())?)
-        .with(key::KEPT_UNTIL, parse_time_or_zero("keepUntil", new.keep_until.as_deref())?)
-        .with(key::REQUEST, request.id());
-    let mut season = Season::of(&id, &stored, dates, now_ms)?;
-    check_dates(app, &season, &layouts).await?;
-    if Box::pin(has_released_channel(app, &season)).await? {
-        if new.keep_until.is_some() || new.keep_sections.is_some() {
-            let fault = "can't be set, since the seats that were kept under this name have gone on sale; \
-                         omit it, or choose another name";
-            return Err(Problem::field("keepUntil", fault));
-        }
-        season.kept_until_ms = now_ms;
-        stored = stored.with(key::KEPT_UNTIL, now_ms);
-    }
-    if let Some(given) = new.concessions.as_ref().filter(|it| !it.is_empty()) {
-        let concessions = stored_concessions(app, &season, given).await?;
-        check_below_full_price(&season.prices, &concessions)?;
-        stored = stored.with(key::CONCESSIONS, concessions);
-    }
-    let mut seats = Vec::new();
-    if new.keep_until.is_some() || new.keep_sections.is_some() {
-        seats = seats_to_keep(app, &season, &layouts[0], new.keep_sections.as_deref()).await?;
-    }
-    add_to_list(call, &season).await?;
-    let finish = async {
-        for date in &season.dates {
-            let mark = Patch::default().set(SEASONS.of(&id), season.name.clone());
-            app.set_attributes(date.id, mark, caller.user, request.step_key()).await?;
-        }
-        put_channels(call, &season, season.kept_until_ms).await?;
-        keep(call, &season, &seats).await?;
-        let patch = Patch::between(&AttributesOf::default(), &stored).only_if(key::REQUEST, None);
-        app.set_attributes(SeasonRecord::of(&id), patch, caller.user, request.step_key()).await?;
-        Season::read(app, &id).await
-    };
-    Box::pin(finish).await
-}
-
-async fn seats_to_keep(
-    app: &App,
-    season: &Season,
-    layout: &Layout,
-    sections: Option<&[String]>,
-) -> Result<Vec<u32>, Problem> {
-    if season.kept_until_ms <= season.now_ms {
-        return Err(Problem::field("keepUntil", "must be a time in the future"));
-    }
-    let chosen =
-        sections.map(|it| indexes_of_sections("keepSections", it, &layout.map)).transpose()?;
-    let states = stock::seats(app, season).await?.seats.value.states;
-    let sections = (0..)
-        .zip(layout.sections())
-        .filter(|(at, _)| chosen.as_ref().is_none_or(|it| it.contains(at)));
-    let seats = sections.flat_map(|(_, (_, seats))| seats.indexes.clone());
-    Ok(seats
-        .filter(|&it| states.get(it) == Some(&SeatState::Available))
-        .flat_map(u32::try_from)
-        .collect())
-}
-
-/// A full list drops the season that ended first, which keeps its address.
-async fn add_to_list(Call { app, caller, request }: &Call, season: &Season) -> Result<(), Problem> {
-    let list = SeasonList::of(season.next().spec.organisation);
-    let listed = app.fresh_attributes(list).await?.entries(LAST_DATES)?;
-    let mut patch = Patch::default()
-        .set_or_remove(LAST_DATES.of(&season.id), season.dates.last().map(|it| it.spec.date_ms));
-    if listed.len() >= KEYS_MAX && listed.iter().all(|(id, _)| *id != season.id) {
-        let first = listed.iter().map(|(id, ends_ms)| (*ends_ms, id)).min();
-        let full = || {
-            Problem::invalid(format!(
-                "an organiser can have {KEYS_MAX} seasons that have not ended"
-            ))
-        };
-        let (_, ended) = first.filter(|&(ends_ms, _)| ends_ms < season.now_ms).ok_or_else(full)?;
-        patch = patch.remove(LAST_DATES.of(ended));
-    }
-    Ok(app.set_attributes(list, patch, caller.user, request.step_key()).await?)
-}
-
 pub(crate) fn no_longer_kept() -> Problem {
     let detail = "the season's seats have gone on sale as single tickets, and can't be kept again";
     Problem::new(ErrorCode::ChannelClosed, detail)
 }
 
-/// Gives each remaining date the season's channel, which keeps its seats until this time.
-pub(crate) async fn put_channels(
-    call: &Call,
+/// Makes the season's channels keep their seats until this time. It refuses before any date changes, or skips the dates
+/// that refuse, since a date whose seats have gone on sale meanwhile can't keep them again.
+pub(crate) async fn keep_until(run: &Run, season: &Season, until_ms: u64) -> Result<(), Problem> {
+    let dates = Vec::from_iter(season.remaining());
+    if until_ms > season.now_ms && !run.is_resumed {
+        let reads = dates.iter().map(|date| leftovers::channel_of(&run.app, date.id, &season.name));
+        let reads = Vec::from_iter(reads);
+        if try_join_all(reads).await?.iter().flatten().any(|channel| channel.released) {
+            return Err(no_longer_kept());
+        }
+    }
+
+    let refusals = put_channels(run, season, until_ms).await?;
+    let have_all_refused = refusals.len() == dates.len();
+    refusals.into_iter().next().filter(|_| have_all_refused).map_or(Ok(()), Err)
+}
+
+/// Gives each remaining date the season's channel, which keeps its seats until this time. Returns the dates' refusals.
+pub(super) async fn put_channels(
+    run: &Run,
     season: &Season,
     until_ms: u64,
-) -> Result<(), Problem> {
+) -> Result<Vec<Problem>, Problem> {
     let puts = Vec::from_iter(
-        season.remaining().map(|date| Box::pin(put_channel(call, season, date, until_ms))),
+        season.remaining().map(|date| Box::pin(put_channel(run, season, date, until_ms))),
     );
-    join_all(puts).await.into_iter().collect()
+
+    let mut refusals = Vec::new();
+    for problem in join_all(puts).await.into_iter().filter_map(Result::err) {
+        if problem.status().is_server_error() {
+            return Err(problem);
+        }
+        refusals.push(problem);
+    }
+    Ok(refusals)
 }
 
 async fn put_channel(
-    call: &Call,
+    run: &Run,
     season: &Season,
     date: &Event,
     until_ms: u64,
 ) -> Result<(), Problem> {
-    let Call { app, caller, request } = call;
+    let Run { app, request, by, .. } = run;
     let channel = Channel {
         name: season.name.clone(),
         closes_ms: until_ms.min(date.spec.date_ms),
         ..Channel::default()
     };
 
-    match app.inventory.put_channel(date.id, channel, caller.user, request.step_key()).await {
+    match app.inventory.put_channel(date.id, channel, *by, request.step_key()).await {
         Ok(_) => Ok(()),
         Err(error) if error.code() == Some(ErrorCode::ChannelExists) => {
             // The channel has closed for good, which is all that a past time asks for.
@@ -404,32 +175,33 @@ async fn put_channel(
 
 /// Keeps seats for the season on all remaining dates. Returns those that a date has lost meanwhile.
 pub(crate) async fn keep(
-    call: &Call,
+    run: &Run,
     season: &Season,
     seats: &[u32],
 ) -> Result<BTreeSet<u32>, Problem> {
     let mut lost = BTreeSet::new();
     for seats in seats.chunks(SEATS_PER_BLOCKING_MAX) {
         let dates =
-            Vec::from_iter(season.remaining().map(|it| keep_on(call, it.id, &season.name, seats)));
+            Vec::from_iter(season.remaining().map(|it| keep_on(run, it.id, &season.name, seats)));
         lost.extend(try_join_all(dates).await?.into_iter().flatten());
     }
     Ok(lost)
 }
 
 pub(crate) async fn keep_on(
-    call: &Call,
+    run: &Run,
     date: EventId,
     channel: &str,
     seats: &[u32],
 ) -> Result<BTreeSet<u32>, Problem> {
-    let (Call { app, caller, request }, mut lost) = (call, BTreeSet::new());
+    let app = run.app.without_record();
+    let mut lost = BTreeSet::new();
     for _ in 0..KEEP_TRIES {
         let rest = Vec::from_iter(seats.iter().copied().filter(|it| !lost.contains(it)));
         if rest.is_empty() {
             return Ok(lost);
         }
-        match app.inventory.keep_seats(date, channel, &rest, caller.user, request.step_key()).await
+        match app.inventory.keep_seats(date, channel, &rest, run.by, run.request.step_key()).await
         {
             Ok(_) => return Ok(lost),
             Err(Error::Refused(refusal)) if !refusal.seats.is_empty() => lost.extend(refusal.seats),
@@ -442,62 +214,94 @@ pub(crate) async fn keep_on(
     ))
 }
 
-pub async fn change(
-    call: &Call,
-    season: &Season,
-    change: SeasonChange,
-) -> Result<Answered<Season>, Problem> {
-    let (Call { app, caller, request }, next) = (call, season.next());
-    let mut patch = Patch::default();
-    let mut priced = season.clone();
-    if let Some(given) = &change.prices {
-        priced.prices =
-            stored_prices("prices", given, &*app.layout_of(next).await?, &next.spec.currency)?;
-        patch = patch.set(key::PRICES, priced.prices.clone());
-    }
-    if let Some(given) = &change.concessions {
-        priced.concessions = stored_concessions(app, season, given).await?;
-        let stored =
-            Some(concessions::to_stored(season, &priced.concessions)).filter(|it| !it.is_empty());
-        patch = patch.set_or_remove(key::CONCESSIONS, stored);
-    }
-    if !patch.is_empty() {
-        check_below_full_price(&priced.prices, &priced.concessions)?;
-        let reprices = change.reprice_renewals == Some(true);
-        Box::pin(check_repricing(app, season, &priced, reprices)).await?;
-    }
-    if let Some(text) = &change.sale_start_date {
-        patch = patch.set(key::OPENS, parse_time("saleStartDate", text)?);
-    }
-    if let Some(is_paused) = change.paused {
-        patch = patch.set_flag(key::PAUSED, is_paused);
-    }
-    if let Some(text) = &change.keep_until {
-        let until_ms = parse_time("keepUntil", text)?.max(1);
-        // Other renewals hold their seats themselves.
-        if until_ms < season.kept_until_ms
-            && until_ms < Box::pin(OpenRenewals::read(app, &season.id)).await?.incomplete_until_ms
-        {
-            return Err(Problem::field(
-                "keepUntil",
-                "must not be before the deadline of renewals that don't hold all their dates yet; \
-                 try again in five minutes, or offer them again",
-            ));
-        }
-        put_channels(call, season, until_ms).await?;
-        patch = patch.set(key::KEPT_UNTIL, until_ms);
-    }
-    app.set_attributes(SeasonRecord::of(&season.id), patch, caller.user, request.key()).await?;
-
-    let changed = Season::read(app, &season.id).await?;
-    if change.keep_until.is_none() {
-        return Ok(changed);
-    }
-    Box::pin(deadline::settle(app, &changed.value)).await?;
-    Season::read(app, &season.id).await
+/// A [`SeasonChange`] whose fields are parsed, as the goal of an operation stores it.
+#[derive(Debug, Default, Deserialize, Serialize)]
+pub(crate) struct Settings {
+    prices: Option<Vec<u64>>,
+    concessions: Option<Vec<Concession>>,
+    reprices_renewals: bool,
+    opens_ms: Option<u64>,
+    is_paused: Option<bool>,
+    pub(crate) kept_until_ms: Option<u64>,
 }
 
-fn check_below_full_price(prices: &[u64], concessions: &[Concession]) -> Result<(), Problem> {
+impl Settings {
+    pub(crate) async fn parse(
+        app: &App,
+        season: &Season,
+        change: &SeasonChange,
+    ) -> Result<Self, Problem> {
+        let mut settings = Self {
+            reprices_renewals: change.reprice_renewals == Some(true),
+            is_paused: change.paused,
+            ..Self::default()
+        };
+
+        if let Some(given) = &change.prices {
+            let (layout, next) = (app.layout_of(season.next()).await?, season.next());
+            settings.prices = Some(stored_prices("prices", given, &layout, &next.spec.currency)?);
+        }
+        if let Some(given) = &change.concessions {
+            settings.concessions = Some(stored_concessions(app, season, given).await?);
+        }
+        if let Some(text) = &change.sale_start_date {
+            settings.opens_ms = Some(parse_time("saleStartDate", text)?);
+        }
+        if let Some(text) = &change.keep_until {
+            settings.kept_until_ms = Some(parse_time("keepUntil", text)?.max(1));
+        }
+        Ok(settings)
+    }
+
+    pub(crate) const fn name_prices(&self) -> bool {
+        self.prices.is_some() || self.concessions.is_some()
+    }
+
+    /// Returns the season with these prices.
+    pub(crate) fn priced(&self, season: &Season) -> Season {
+        let mut priced = season.clone();
+        if let Some(prices) = &self.prices {
+            priced.prices.clone_from(prices);
+        }
+        if let Some(concessions) = &self.concessions {
+            priced.concessions.clone_from(concessions);
+        }
+        priced
+    }
+
+    pub(crate) async fn check_prices(&self, app: &App, season: &Season) -> Result<(), Problem> {
+        if !self.name_prices() {
+            return Ok(());
+        }
+
+        let priced = self.priced(season);
+        check_below_full_price(&priced.prices, &priced.concessions)?;
+        Box::pin(check_repricing(app, season, &priced, self.reprices_renewals)).await
+    }
+
+    pub(crate) fn patch(&self, season: &Season) -> Patch<SeasonRecord> {
+        let mut patch = Patch::default();
+        if let Some(prices) = &self.prices {
+            patch = patch.set(key::PRICES, prices.clone());
+        }
+        if let Some(sold) = &self.concessions {
+            let stored = Some(concessions::to_stored(season, sold)).filter(|it| !it.is_empty());
+            patch = patch.set_or_remove(key::CONCESSIONS, stored);
+        }
+        if let Some(opens_ms) = self.opens_ms {
+            patch = patch.set(key::OPENS, opens_ms);
+        }
+        if let Some(is_paused) = self.is_paused {
+            patch = patch.set_flag(key::PAUSED, is_paused);
+        }
+        if let Some(until_ms) = self.kept_until_ms {
+            patch = patch.set(key::KEPT_UNTIL, until_ms);
+        }
+        patch
+    }
+}
+
+pub(super) fn check_below_full_price(prices: &[u64], concessions: &[Concession]) -> Result<(), Problem> {
     let is_dearer = |it: &&Concession| it.prices.iter().zip(prices).any(|(own, full)| own > full);
     let Some(dearer) = concessions.iter().find(is_dearer) else { return Ok(()) };
     let fault = format!("has {:.64}, which would cost more than the full price", dearer.name);

@@ -9,8 +9,9 @@ use std::collections::BTreeMap;
 use api_app::app::{App, Call};
 use api_app::identity::caller::Caller;
 use api_app::layout::Layout;
-use api_app::orders::renewals::reminders;
-use api_app::seasons::setup::{self, NewSeason, SeasonChange};
+use api_app::orders::renewals::season_changes;
+use api_app::seasons::creation::{self, NewSeason};
+use api_app::seasons::setup::SeasonChange;
 use api_app::seasons::{self, Season, SeasonStatus, removal, stock};
 use api_base::money::Amount;
 use api_base::problem::Problem;
@@ -156,7 +157,7 @@ impl SeasonView {
         (status = 409, description = "already-exists, channel-closed, seat-taken, terms-full"),
         (status = 422, description = "invalid, idempotency-key-reused")))]
 pub(crate) async fn create(call: Call, body: Json<NewSeason>) -> Result<Response, Problem> {
-    let Answered { value: season, at } = Box::pin(setup::create(&call, body.value)).await?;
+    let Answered { value: season, at } = Box::pin(creation::create(&call, body.value)).await?;
     let view = SeasonView::of(&call.app, &season).await.map_err(Problem::after_side_effect)?;
     Ok(reply::created(at, &view, &format!("/seasons/{}", season.id)))
 }
@@ -220,8 +221,7 @@ pub(crate) async fn update(
     season: Answered<Season>,
     body: Json<SeasonChange>,
 ) -> Result<Response, Problem> {
-    let changed = setup::change(&call, &season.value, body.value).await?;
-    Box::pin(reminders::announce_prices(&call, &season.value, &changed.value)).await?;
+    let changed = Box::pin(season_changes::change(&call, &season.value, body.value)).await?;
     let view = SeasonView::of(&call.app, &changed.value).await?;
     Ok(reply::json_at(StatusCode::OK, changed.at, &view))
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use api_app::app::Call;
-use api_app::orders::renewals::changes::{self, ExtendedRenewals, RenewalExtension};
+use api_app::orders::renewals::extensions::{self, ExtendedRenewals, RenewalExtension};
 use api_app::orders::renewals::reminders::{self, NewReminders};
 use api_app::orders::renewals::{self, NewRenewals, RenewalResults, SubstituteSeat, details};
 use api_app::seasons::Season;
@@ -106,7 +106,7 @@ pub(crate) async fn extend(
     season: Answered<Season>,
     body: Json<RenewalExtension>,
 ) -> Result<Response, Problem> {
-    let results = Box::pin(changes::extend_all(&call, &season.value, body.value)).await?;
+    let results = Box::pin(extensions::extend_all(&call, &season.value, body.value)).await?;
     Ok(reply::json(StatusCode::OK, &results))
 }
 

@@ -1,31 +1,35 @@
 //! Open, declined and lapsed renewals, when dates of their season are cancelled.
 
+use std::time::Duration;
+
 use api_app::auth::orders::booking_of_token;
 use api_app::orders::renewals::upkeep;
 use rowlock_client::CLUSTER;
 use rowlock_client::key::request_key;
-use rowlock_client::types::{EventId, UserId};
+use rowlock_client::types::{EventId, ShardId, UserId};
 use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::renewal::SUBSTITUTES;
 use rowlock_facts::attributes::names::RenewalRecord;
 use serde_json::{Value, json};
 
+use super::interruptions::copy_of;
 use super::renewal_holders::texts_after_upkeep;
 use super::renewals::{hold_first_date, pay};
-use crate::harness::{Reply, Server, until};
+use crate::harness::{Reply, Server, cash, until};
 use crate::shop::pages::Browser;
 use crate::support::seasons::{DAY_MS, Season, in_days, renewal_tokens, subscriber};
 
-async fn run_upkeep(season: &Season<'_>) {
+pub(super) async fn run_upkeep(season: &Season<'_>) {
     let app = &season.server.app;
+    api_app::operations::round(app, Duration::ZERO).await;
     for event in &season.events {
         let event: EventId = event.parse().unwrap();
-        upkeep::complete_in_shard(app, app.inventory.shard_of(event.slot())).await.unwrap();
+        upkeep::round(app, app.inventory.shard_of(event.slot())).await.unwrap();
     }
 }
 
 /// Returns the statuses of the table's rows, which are ordered by name.
-async fn statuses(season: &Season<'_>) -> Vec<String> {
+pub(super) async fn statuses(season: &Season<'_>) -> Vec<String> {
     http!(season.server, "organiser" GET ("/seasons/{}/subscriptions", season.id) => 200)
         .texts("/subscriptions/*/status")
 }
@@ -267,4 +271,108 @@ async fn email_with_the_new_link_names_the_cancellation() {
     let mut offers = texts_after_upkeep(&season, "Renew").await;
     offers.retain(|text| text.contains("The first date of your renewal is cancelled"));
     assert_eq!(offers.len(), 2);
+}
+
+#[tokio::test]
+async fn seats_of_a_moving_renewal_are_never_free() {
+    let first = Server::new();
+    let season = Season::open(&first).await;
+    check!(season.offer(&json!([subscriber("ann", &[1])])).await => .kept == 1);
+    season.cancel(0).await;
+    for event in &season.events[1..] {
+        let seats = &first.seats(event).await[..1];
+        http!(first, "organiser" POST "/events/{event}/free-seats" {"seatIds": seats} => success);
+    }
+
+    for commands in 0.. {
+        let server = &copy_of(&first);
+        let season = season.on(server);
+        server.skip_feeds().await;
+        server.stop_after(commands);
+        drop(upkeep::round(&server.app, ShardId(0)).await);
+        let was_interrupted = server.was_interrupted();
+        assert_eq!(season.states().await[1..], ["RAAAA"; 2], "after {commands} commands");
+
+        server.recover().await;
+        run_upkeep(&season).await;
+        let tokens = renewal_tokens(server, "ann").await;
+        assert_eq!(tokens.len(), 1, "after {commands} commands");
+        check!(pay(server, &tokens[0], 66.66).await => 200);
+        if !was_interrupted {
+            break;
+        }
+    }
+}
+
+#[tokio::test]
+async fn renewal_whose_deadline_passes_before_its_move_is_announced_as_lapsed() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    offer_to_three(&season).await;
+    season.cancel(0).await;
+    server.cluster.advance(10 * DAY_MS + 60_000);
+
+    for _ in 0..2 {
+        assert_eq!(texts_after_upkeep(&season, "Your renewal has expired").await.len(), 2);
+    }
+    assert_eq!(statuses(&season).await, ["LAPSED", "LAPSED", "DECLINED"]);
+}
+
+#[tokio::test]
+async fn open_renewals_are_told_when_all_dates_are_cancelled_at_once() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    offer_to_three(&season).await;
+    for date in 0..3 {
+        season.cancel(date).await;
+    }
+
+    assert_eq!(texts_after_upkeep(&season, "Your renewal has ended").await.len(), 2);
+    assert_eq!(statuses(&season).await, ["LAPSED", "LAPSED", "DECLINED"]);
+}
+
+/// Returns the paths of Ann's renewal before and after its move.
+async fn move_renewal_of_ann(season: &Season<'_>) -> (String, String) {
+    check!(season.offer(&json!([subscriber("ann", &[1])])).await => .kept == 1);
+    let old = path_of(season, "ann").await;
+    season.cancel(0).await;
+    run_upkeep(season).await;
+
+    let new = path_of(season, "ann").await;
+    assert_ne!(old, new);
+    (old, new)
+}
+
+#[tokio::test]
+async fn withdrawal_of_the_old_order_ends_the_renewal_that_has_moved() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (old, _) = move_renewal_of_ann(&season).await;
+
+    http!(server, "organiser" DELETE "{old}/season" => 204);
+    assert_eq!(season.states().await[1..], ["BAAAA"; 2]);
+    assert_eq!(statuses(&season).await, ["DECLINED"]);
+}
+
+#[tokio::test]
+async fn withdrawal_of_the_old_order_is_refused_once_the_new_one_is_paid() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (old, new) = move_renewal_of_ann(&season).await;
+    http!(server, "organiser" POST "{new}/confirm-direct" with cash(66.66) => 200);
+
+    http!(server, "organiser" DELETE "{old}/season" => 409 "booking-state-conflict");
+    assert_eq!(season.states().await[1..], ["SAAAA"; 2]);
+}
+
+#[tokio::test]
+async fn erasure_of_the_old_order_reaches_the_renewal_that_has_moved() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (old, new) = move_renewal_of_ann(&season).await;
+
+    http!(server, "organiser" DELETE "{old}/buyer" => success);
+    for path in [old, new] {
+        http!(server, "organiser" GET "{path}" => 200, lacks "ann@example.org");
+    }
 }

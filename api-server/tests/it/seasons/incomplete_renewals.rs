@@ -1,88 +1,102 @@
-//! A renewal that holds only its first date keeps its seat on the others, also before the background work has run.
+//! Renewals that an earlier release has left unfinished, and those of a cluster that has yet to finalise its upgrade.
 
 use std::time::Duration;
 
-use api_app::app::duties::Duty;
-use api_app::orders::renewals::upkeep;
-use rowlock_client::types::EventId;
+use api_app::auth::orders::booking_of_token;
+use api_app::operations;
+use rowlock_client::CLUSTER;
+use rowlock_client::key::request_key;
+use rowlock_client::seasons::SeasonAmendment;
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::season::PRICES;
+use rowlock_facts::attributes::names::SeasonRecord;
+use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
-use tokio_util::sync::CancellationToken;
 
-use super::renewals::hold_first_date;
+use super::cancelled_dates::{run_upkeep, statuses};
+use super::renewal_changes::{offer_to_ann, seat};
+use super::renewals::{hold_first_date, pay};
+use crate::cluster::Cluster;
 use crate::harness::{Server, cash};
-use crate::support::seasons::{Season, subscriber};
+use crate::support::seasons::{DAY_MS, Season, in_days, renewal_tokens, subscriber};
 
-#[tokio::test]
-async fn block_of_a_later_date_is_refused() {
-    let server = &Server::new();
-    let season = Season::open(server).await;
-    let (lead, last) = (hold_first_date(&season).await, &season.events[2]);
-    let seats = &server.seats(last).await[..1];
-
-    http!(server, "organiser" POST "/events/{last}/block-seats" {"seatIds": seats, "reason": "camera"} => 409 "seat-taken");
-    assert_eq!(season.states().await, ["RARAA"; 3]);
-    http!(server, "organiser" POST "/bookings/{lead}/confirm-direct" with cash(100) => 200);
+fn server_at(version: ClusterVersion) -> Server {
+    Server::of_cluster(&Cluster::at_version(version), |_| {})
 }
 
 #[tokio::test]
-async fn plan_without_the_seat_is_refused() {
-    let server = &Server::new();
-    let season = Season::open(server).await;
-    let (lead, last) = (hold_first_date(&season).await, &season.events[2]);
+async fn offer_that_holds_only_its_first_date_is_completed_without_anybody_opening_it() {
+    for version in [ClusterVersion::V4, ClusterVersion::V5] {
+        let server = &server_at(version);
+        let season = Season::open(server).await;
+        let lead = hold_first_date(&season).await;
+        assert_eq!(season.states().await, ["RARAA", "AARAA", "AARAA"]);
 
-    let plan = "section,row,seat,last-seat,category\nBALCONY,A,2,3,Balcony\nFLOOR,B,1,2,Floor";
-    http!(server, "organiser" PUT "/events/{last}/seat-map" {"seatList": plan} => 409 "seat-taken");
-    http!(server, "organiser" POST "/bookings/{lead}/confirm-direct" with cash(100) => 200);
+        operations::round(&server.app, Duration::ZERO).await;
+        assert_eq!(season.states().await, ["RARAA"; 3]);
+        http!(server, "organiser" POST "/bookings/{lead}/confirm-direct" with cash(100) => 200);
+    }
 }
 
 #[tokio::test]
-async fn seat_that_is_freed_stays_held() {
+async fn change_that_reached_only_the_lead_is_finished_without_anybody_opening_it() {
     let server = &Server::new();
     let season = Season::open(server).await;
-    let (lead, last) = (hold_first_date(&season).await, &season.events[2]);
-    let seats = &server.seats(last).await[..1];
+    let (token, _) = offer_to_ann(&season, &[1]).await;
+    let stored = api_app::seasons::Season::read(&server.app, &season.id).await.unwrap().value;
 
-    http!(server, "organiser" POST "/events/{last}/free-seats" {"seatIds": seats} => success);
-    http!(server, "cy" POST "/bookings" {"eventId": last, "seatIds": seats} => 409 "seat-taken");
-    http!(server, "organiser" POST "/bookings/{lead}/confirm-direct" with cash(100) => 200);
+    let mut amendment = SeasonAmendment::default();
+    (amendment.seen_seats, amendment.seats, amendment.held_seats) = (vec![0], vec![2], vec![2]);
+    amendment.prices = stored.shares(stored.next());
+    let lead = booking_of_token(&token).unwrap();
+    server.app.inventory.amend_season_hold(lead, amendment, CLUSTER, request_key()).await.unwrap();
+
+    operations::round(&server.app, Duration::ZERO).await;
+    assert_eq!(season.states().await, ["BARAA"; 3]);
 }
 
 #[tokio::test]
-async fn offer_that_follows_an_earlier_request_is_found() {
+async fn price_that_reached_only_the_season_is_given_to_its_renewals() {
     let server = &Server::new();
     let season = Season::open(server).await;
-    let last = &season.events[2];
-    let seats = server.seats(last).await;
-    check!(season.offer(&json!([subscriber("cy", &[2])])).await => .kept == 1);
-    http!(server, "organiser" POST "/events/{last}/block-seats" {"seatIds": [seats[4]], "reason": "pillar"} => success);
+    let (_, path) = offer_to_ann(&season, &[1]).await;
 
-    hold_first_date(&season).await;
-    http!(server, "organiser" POST "/events/{last}/block-seats" {"seatIds": [seats[0]], "reason": "camera"} => 409 "seat-taken");
+    let stored = api_app::seasons::Season::read(&server.app, &season.id).await.unwrap().value;
+    let patch = Patch::default().set(PRICES, vec![9_000; stored.prices.len()]);
+    let record = SeasonRecord::of(&season.id);
+    server.app.set_attributes(record, patch, CLUSTER, request_key()).await.unwrap();
+
+    operations::round(&server.app, Duration::ZERO).await;
+    http!(server, "organiser" GET "{path}" => .totalMinor == 3_000);
 }
 
 #[tokio::test]
-async fn background_work_begins_when_the_server_gets_the_shard() {
-    let server = &Server::new();
+async fn renewals_are_extended_declined_and_paid_before_finalising() {
+    let server = &server_at(ClusterVersion::V4);
     let season = Season::open(server).await;
-    hold_first_date(&season).await;
-    let first: EventId = season.events[0].parse().unwrap();
-    let shard = server.app.inventory.shard_of(first.slot());
+    let (token, path) = offer_to_ann(&season, &[1]).await;
+    check!(season.offer(&json!([subscriber("bo", &[2])])).await => .kept == 1);
+    let declined = booking_of_token(&renewal_tokens(server, "bo").await[0]).unwrap();
 
-    server.app.reconciled_shards.set(shard, Duty::Off);
-    let stop = CancellationToken::new();
-    let running = tokio::spawn(upkeep::run(&server.app, &stop));
-    tokio::task::yield_now().await;
-    assert_eq!(season.states().await, ["RARAA", "AARAA", "AARAA"]);
+    http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat(3)]} => .code == "upgrade-not-finalized");
+    http!(server, "organiser" PATCH ("/seasons/{}/renewals", season.id) {"renewUntil": in_days(server, 12)} => .extended == 2);
+    http!(server, "organiser" PATCH "{path}/renewal" {"renewUntil": in_days(server, 14)} => 200);
+    http!(server, "organiser" DELETE "/bookings/{declined}/season" => 204);
 
-    server.app.reconciled_shards.set(shard, Duty::Alone);
-    let completed = async {
-        while season.states().await != ["RARAA"; 3] {
-            tokio::task::yield_now().await;
-        }
-    };
-    // The pause between two rounds is twice as long.
-    tokio::time::timeout(Duration::from_secs(30), completed).await.unwrap();
+    server.cluster.advance(13 * DAY_MS);
+    check!(pay(server, &token, 100.0).await => 200);
+    assert_eq!(season.states().await, ["SAAAA"; 3]);
+}
 
-    stop.cancel();
-    running.await.unwrap();
+#[tokio::test]
+async fn renewal_leaves_a_cancelled_date_before_finalising() {
+    let server = &server_at(ClusterVersion::V4);
+    let season = Season::open(server).await;
+    let (old, _) = offer_to_ann(&season, &[1]).await;
+    season.cancel(0).await;
+
+    run_upkeep(&season).await;
+    assert_eq!(statuses(&season).await, ["OPEN"]);
+    let new = renewal_tokens(server, "ann").await.into_iter().find(|it| *it != old).unwrap();
+    check!(pay(server, &new, 66.66).await => 200);
 }

@@ -14,12 +14,12 @@ use crate::crash_points::CrashPoint;
 use crate::harness::{Server, cash};
 use crate::support::seasons::{DAY_MS, Season, dates, in_days, renewal_tokens, subscriber};
 
-fn seat(number: u32) -> Value {
+pub(super) fn seat(number: u32) -> Value {
     json!({"section": "BALCONY", "row": "A", "seatNumber": number.to_string()})
 }
 
 /// Offers Ann these seats, and returns her token and the path of her booking.
-async fn offer_to_ann(season: &Season<'_>, seats: &[u32]) -> (String, String) {
+pub(super) async fn offer_to_ann(season: &Season<'_>, seats: &[u32]) -> (String, String) {
     check!(season.offer(&json!([subscriber("ann", seats)])).await => .kept == 1);
     let token = renewal_tokens(season.server, "ann").await.remove(0);
     let path = format!("/bookings/{}", booking_of_token(&token).unwrap());
@@ -76,47 +76,60 @@ pub(super) fn stop_after(server: &Server, passing: u32) -> Arc<CrashPoint> {
 }
 
 #[tokio::test]
-async fn seat_that_is_taken_in_the_middle_of_a_change_restores_the_offer() {
+async fn new_seat_is_reserved_on_all_dates_before_the_first_changes() {
     let server = &Server::new();
     let season = Season::open(server).await;
     let (token, path) = offer_to_ann(&season, &[2]).await;
+    let last = &season.events[2];
+    let seats = server.seats(last).await;
+    http!(server, "organiser" POST "/events/{last}/free-seats" {"seatIds": [seats[0]]} => success);
 
     let gate = stop_after(server, 0);
     let change = async {
-        http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat(1)]} => 409 "seat-taken");
+        http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat(1)]} => 200);
     };
     let rival = async {
         gate.stopped().await;
-        take_first_seat_of_last_date(&season).await;
+        http!(server, "dee" POST "/bookings" {"eventId": last, "seatIds": [seats[0]]} => 409);
         gate.open();
     };
     tokio::join!(Box::pin(change), Box::pin(rival));
 
-    assert_eq!(season.states().await, ["ARAAA", "ARAAA", "RRAAA"]);
     check!(pay(server, &token, 100.0).await => 200);
+    assert_eq!(season.states().await, ["SBAAA"; 3]);
 }
 
 #[tokio::test]
-async fn overtaken_change_leaves_the_same_seat_on_all_dates() {
+async fn overlapping_changes_take_effect_one_after_the_other() {
     let server = &Server::new();
     let season = Season::of_dates(server, 2).await;
     let (token, path) = offer_to_ann(&season, &[1]).await;
 
-    let gate = stop_after(server, 1);
-    let slow = async {
+    let seats = async {
         http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat(2)]} => 200);
     };
-    let fast = async {
-        gate.stopped().await;
-        http!(server, "organiser" PATCH "{path}/renewal" {"places": [seat(3)]} => 200);
-        gate.open();
+    let price = async {
+        http!(server, "organiser" PATCH "{path}/renewal" {"prices": {"Balcony": 50, "Floor": 300}} => 200);
     };
-    tokio::join!(Box::pin(slow), Box::pin(fast));
+    tokio::join!(Box::pin(seats), Box::pin(price));
 
-    assert_eq!(season.states().await, ["BARAA"; 2]);
+    assert_eq!(season.states().await, ["BRAAA"; 2]);
+    check!(pay(server, &token, 50.0).await => 200);
 }
 
-/// Sends two commands of overlapping changes: one moves the lead from the first seat to the third, and the other links it
+#[tokio::test]
+async fn p4_late_repeat_of_a_change_leaves_a_later_one() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (_, path) = offer_to_ann(&season, &[1]).await;
+
+    for (name, number) in [("k1", 2), ("k2", 3), ("k1", 2)] {
+        http!(server, "organiser" PATCH "{path}/renewal" key name {"places": [seat(number)]} => 200);
+    }
+    assert_eq!(season.states().await, ["BARAA"; 3]);
+}
+
+/// Sends two commands of overlapping changes, as an earlier release could: one moves the lead from the first seat to the third, and the other links it
 /// to parts that still have the first. Returns the parts.
 async fn link_differing_dates(season: &Season<'_>, lead: BookingId) -> Vec<BookingId> {
     let app = &season.server.app;
@@ -178,28 +191,6 @@ async fn p11_desk_does_not_finish_a_prepared_payment_whose_dates_differ() {
     http!(server, "organiser" POST "{path}/confirm-direct" with cash(100) => 409 "booking-state-conflict");
     http!(server, "organiser" POST "{path}/confirm-direct" with cash(100) => success);
     assert_eq!(season.states().await, ["BASAA"; 3]);
-}
-
-#[tokio::test]
-async fn change_that_stops_before_the_lead_keeps_the_substitute_of_the_old_seat() {
-    let server = &Server::new();
-    let season = Season::open(server).await;
-    let (token, path) = offer_to_ann(&season, &[1]).await;
-    let event = &season.events[1];
-    let substitutes = json!([{"eventId": event, "seat": seat(1), "substitute": seat(3)}]);
-    http!(server, "organiser" PATCH "{path}/renewal" {"substitutes": substitutes} => 200);
-
-    let gate = stop_after(server, 0);
-    let change = async {
-        http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat(2)]} => 200);
-    };
-    tokio::select! {
-        () = Box::pin(change) => panic!("the change did not stop"),
-        () = gate.stopped() => {}
-    }
-
-    check!(pay(server, &token, 100.0).await => 200);
-    assert_eq!(season.states().await, ["SAAAA", "BASAA", "SAAAA"]);
 }
 
 #[tokio::test]
@@ -338,6 +329,9 @@ async fn corrected_prices_reach_open_renewals_but_an_own_price_stays() {
     http!(server, "organiser" PATCH "{path}/renewal" {"prices": {"Balcony": 50, "Floor": 300}} => .totalMinor == 5_000);
     http!(server, "organiser" PATCH ("/seasons/{}", season.id)
         {"prices": {"Balcony": 80, "Floor": 300}, "repriceRenewals": true} => 200);
+
+    // Unlike the season ticket, a single booking is shown as it is stored.
+    http!(server, "organiser" GET ("/bookings/{}", booking_of_token(&bo).unwrap()) => .totalMinor == 2_667);
     check!(pay(server, &ann, 50.0).await => 200);
     check!(pay(server, &bo, 80.0).await => 200);
 }

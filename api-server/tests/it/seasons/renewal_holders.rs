@@ -25,7 +25,7 @@ async fn offer_to_ann(season: &Season<'_>) -> (String, String) {
 pub(super) async fn texts_after_upkeep(season: &Season<'_>, subject: &str) -> Vec<String> {
     let app = &season.server.app;
     let first: EventId = season.events[0].parse().unwrap();
-    upkeep::complete_in_shard(app, app.inventory.shard_of(first.slot())).await.unwrap();
+    upkeep::round(app, app.inventory.shard_of(first.slot())).await.unwrap();
 
     // A mailing queues its emails in one round, and they are sent in the next.
     for _ in 0..2 {

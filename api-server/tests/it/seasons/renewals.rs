@@ -18,7 +18,7 @@ pub(super) async fn pay(server: &Server, token: &str, amount: f64) -> Reply {
     http!(server, bearer(token) POST ("/bookings/{}/payment", booking_of_token(token).unwrap()) with visa(amount))
 }
 
-/// Holds the first seat for Ann on the first date alone, as a crash leaves an offer, and as stored data has some.
+/// Holds the first seat for Ann on the first date alone, as earlier releases have left some offers.
 pub(super) async fn hold_first_date(season: &Season<'_>) -> BookingId {
     let server = season.server;
     check!(season.offer(&json!([subscriber("bo", &[3])])).await => .kept == 1);
@@ -39,9 +39,6 @@ async fn renewal_that_holds_only_its_first_date_can_be_changed() {
     let server = &Server::new();
     let season = Season::open(server).await;
     let lead = hold_first_date(&season).await;
-
-    // Only the season's channel keeps her seat on the other dates.
-    http!(server, "organiser" PATCH ("/seasons/{}", season.id) {"keepUntil": in_days(server, 1)} => 422 "invalid");
 
     let places = subscriber("ann", &[2])["places"].take();
     http!(server, "organiser" PATCH "/bookings/{lead}/renewal"
@@ -182,7 +179,7 @@ async fn open_renewals_move_to_the_next_date_when_theirs_is_cancelled() {
     let first: EventId = season.events[0].parse().unwrap();
     let shard = server.app.inventory.shard_of(first.slot());
     for _ in 0..2 {
-        upkeep::complete_in_shard(&server.app, shard).await.unwrap();
+        upkeep::round(&server.app, shard).await.unwrap();
     }
     for date in season.states().await.iter().skip(1) {
         assert_eq!(date.rfind('R'), Some(0), "only Ann's seat is held");
@@ -195,20 +192,6 @@ async fn open_renewals_move_to_the_next_date_when_theirs_is_cancelled() {
     new.dedup();
     assert_eq!(new.len(), 1);
     check!(pay(server, &new[0], 66.66).await => 200);
-}
-
-#[tokio::test]
-async fn renewal_on_one_date_is_completed_without_anybody_opening_it() {
-    let server = &Server::new();
-    let season = Season::open(server).await;
-    let lead = hold_first_date(&season).await;
-    assert_eq!(season.states().await, ["RARAA", "AARAA", "AARAA"]);
-
-    let first: EventId = season.events[0].parse().unwrap();
-    let shard = server.app.inventory.shard_of(first.slot());
-    upkeep::complete_in_shard(&server.app, shard).await.unwrap();
-    assert_eq!(season.states().await, ["RARAA"; 3]);
-    http!(server, "organiser" POST "/bookings/{lead}/confirm-direct" with cash(100) => 200);
 }
 
 #[tokio::test]

@@ -1,6 +1,7 @@
 //! Setting a season up, and buying it.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde_json::json;
 
@@ -219,6 +220,10 @@ async fn p4_server_that_dies_at_any_call_leaves_a_setup_and_a_hold_that_a_repeat
             _ = both(&dying) => return assert!(point > 10),
             () = gate.stopped() => {}
         }
+
+        // The repeat would otherwise wait for the end of the dead server's lease.
+        dying.stop_after(0);
+        api_app::operations::round(&server.app, Duration::from_secs(3_600)).await;
         let (held, id) = both(server).await;
         http!(server, "alice" POST "/bookings/{held}/payment" with visa(100) => 200);
         assert_eq!(

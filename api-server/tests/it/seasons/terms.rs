@@ -198,7 +198,8 @@ async fn extension_that_a_date_refuses_halfway_leaves_the_renewal_payable() {
     let season = season_with_concession(server).await;
     let (token, renewal) = offer(&season, reduced("ann", 1)).await;
 
-    let gate = super::renewal_changes::stop_after(server, 0);
+    // The second date is extended, and the last is about to be.
+    let gate = super::renewal_changes::stop_after(server, 1);
     let extension = async {
         http!(server, "organiser" PATCH "{renewal}/renewal" {"renewUntil": in_days(server, 12)}
             => .code == "ticket-type-unknown");
@@ -391,4 +392,16 @@ async fn type_of_an_open_renewal_with_the_full_price_cannot_become_a_concession(
         json!({"Adult": {"Balcony": 90, "Floor": 200}, "Reduced": {"Balcony": 60, "Floor": 150}});
     http!(server, "organiser" PATCH ("/seasons/{}", season.id) {"concessions": concessions} => 422 "invalid");
     check!(pay(server, &token, 100.0).await => 200);
+}
+
+#[tokio::test]
+async fn subscribers_get_their_emails_after_the_next_date_goes_to_an_own_shop() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    http!(server, "organiser" PATCH ("/events/{}", season.events[0]) {"soldBy": "api"} => 200);
+
+    check!(season.offer(&json!([subscriber("ann", &[1])])).await => .kept == 1);
+    assert_eq!(renewal_tokens(server, "ann").await.len(), 1);
+    http!(server, "organiser" POST ("/seasons/{}/reminders", season.id) with json!({}) => 202);
+    assert_eq!(texts_after_upkeep(&season, "Reminder").await.len(), 1);
 }

@@ -16,7 +16,6 @@ use serde_json::json;
 
 use crate::access::find;
 use crate::app::App;
-use crate::seasons::renewal_payment;
 
 /// The field of a request that names the other bookings.
 pub const FIELD: &str = "withBookingIds";
@@ -136,8 +135,27 @@ async fn check_renewal(
     order: &CombinedOrder,
     any_date: &StoredOrder,
 ) -> Result<(), Problem> {
-    let checked = Box::pin(renewal_payment::check(app, order, any_date)).await;
+    if any_date.ledger.season.as_ref().is_none_or(|it| !it.renewal) {
+        return Ok(());
+    }
+    let checked = Box::pin(check_same_places(app, order)).await;
     abort_unless(app, order, checked).await
+}
+
+/// Operations keep a renewal's dates alike, but a server of an earlier release or a restore can leave them different.
+async fn check_same_places(app: &App, order: &CombinedOrder) -> Result<(), Problem> {
+    let reads =
+        Vec::from_iter(order.shares.iter().map(|it| Box::pin(app.inventory.order(it.booking))));
+    let dates = try_join_all(reads).await?;
+
+    let records = dates.iter().filter_map(|date| date.value.ledger.season.as_deref());
+    let places = Vec::from_iter(records.map(|record| (&record.seats, &record.standing)));
+    if places.iter().all(|own| Some(own) == places.first()) {
+        return Ok(());
+    }
+
+    let detail = "the renewal has changed, and nothing was charged; check it, and pay again";
+    Err(Problem::new(ErrorCode::BookingStateConflict, detail))
 }
 
 /// Counts the collisions of one request. Two requests collide if they pay for the same holds at once with different leads:

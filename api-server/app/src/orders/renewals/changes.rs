@@ -1,48 +1,46 @@
 //! Changes open renewals. Their bookings and links stay the same.
 //!
-//! A change stores the renewal's exceptions, amends the lead, amends the other dates, and links them again. The code
-//! handles these failures:
-//! - A new seat is not free on one date: the change is refused before it begins.
-//! - A seat is taken after that check: the earlier places and prices are restored. A later deadline stays, and a date
-//!   that has refused it can be paid until its own.
-//! - The server crashes: whoever opens or pays the renewal next finishes what was stored, and so does `upkeep.rs`.
-//! - Two changes overlap: the one that ends last gives all dates the places that the lead has then.
-//! - A payment begins first: the lead refuses the change. Otherwise the payment is refused until all dates agree
-//!   (`seasons/renewal_payment.rs`).
+//! This file checks a request, and emails the subscriber. `seasons/renewal_amendment.rs` changes the dates. The code handles
+//! these failures:
+//! - Two changes overlap: the later one is checked again, against the result of the first.
+//! - A request is repeated after a later change: it finds its own operation, and changes nothing.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use api_base::money::Decimal;
 use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
-use futures_util::{StreamExt as _, stream};
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use rowlock_client::Answered;
-use rowlock_client::types::{BookingState, Cart, SeatState};
+use rowlock_client::types::{BookingId, BookingState, Cart, OrganisationId, SeatState};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::shard::hash64;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{
-    CONCURRENT_RENEWALS_MAX, SubstituteSeat, cart_of, check_deadline, check_substitutes, next_date,
-    parse_substitutes, record_deadline, taken,
-};
-use crate::access::booking_pages::read_orders;
+use super::{SubstituteSeat, cart_of, check_deadline, check_substitutes, parse_substitutes, taken};
+use crate::access::find::optional;
 use crate::access::order::OrderAccess;
 use crate::access::{Permission, sold_by};
 use crate::app::{App, Call};
 use crate::fields::parse_time;
 use crate::layout::Layout;
 use crate::notify::renewals::{self, News};
+use crate::operations::{self, Goal, Next, Origin, Run, Subject};
 use crate::orders::season_sales;
 use crate::places::SEATS_MAX;
 use crate::seasons::holds::{self, SeasonTicket};
-use crate::seasons::renewal_terms::{Exceptions, OwnPrices, RenewalTerms};
+use crate::seasons::renewal_amendment::{Amendment, Phase, not_open};
+use crate::seasons::renewal_terms::{OwnPrices, RenewalTerms};
 use crate::seasons::stock::{Plans, seats_by_date};
-use crate::seasons::subscribers::{PAGE_BOOKINGS, SubscribedPlace};
-use crate::seasons::{Season, SeasonStatus, concessions, deadline, setup};
+use crate::seasons::subscribers::SubscribedPlace;
+use crate::seasons::{Season, SeasonStatus, concessions, setup, unless_refused};
 
-#[derive(Debug, Deserialize, ToSchema)]
+/// Limit of the times that one request is checked, while other changes of its renewal keep coming first.
+const CHECKS_MAX: u32 = 4;
+
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct RenewalChange {
     /// All places that the renewal is to have. Only staff may give it more than it has. Without `ticketType`, a place
@@ -59,34 +57,6 @@ pub struct RenewalChange {
     prices: Option<BTreeMap<String, Decimal>>,
     /// A later deadline. For staff only.
     renew_until: Option<String>,
-}
-
-#[derive(Debug, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct RenewalExtension {
-    /// Within 90 days, and before the season's next date. A renewal with a later deadline keeps that.
-    renew_until: String,
-    /// `nextCursor` of the answer before.
-    cursor: Option<String>,
-}
-
-#[derive(Debug, Default, Serialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct ExtendedRenewals {
-    /// The number of renewals in this page that are open until the deadline, or longer.
-    extended: usize,
-    /// The ids of the renewals that could not be extended, such as those in payment.
-    refused_booking_ids: Vec<String>,
-    /// Send it as `cursor` to extend the next page.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    next_cursor: Option<String>,
-}
-
-fn not_open() -> Problem {
-    Problem::new(
-        ErrorCode::BookingStateConflict,
-        "the booking is not a renewal that waits for its payment",
-    )
 }
 
 fn check_open(ticket: &SeasonTicket) -> Result<(), Problem> {
@@ -248,18 +218,7 @@ async fn check_sellers(
     Ok(())
 }
 
-/// Returns the exceptions to store during a change. A seat that is given up keeps its substitutes, since it stays in the
-/// renewal if the server crashes before the lead is amended.
-fn exceptions_meanwhile(old: &RenewalTerms, new: &RenewalTerms) -> Exceptions {
-    let mut exceptions = new.exceptions.clone();
-    let leaving = old.exceptions.substitutes.iter().filter(|substitute| {
-        !new.seats.contains(&substitute.own_seat) && !new.seats.contains(&substitute.seat)
-    });
-    exceptions.substitutes.extend(leaving.copied());
-    exceptions
-}
-
-/// Refuses unless the seats that the renewal gains are free.
+/// Refuses unless the seats that the renewal gains are free. The reservation would refuse too, but without their labels.
 async fn check_free(
     app: &App,
     (season, plans): (&Season, &Plans),
@@ -284,9 +243,39 @@ pub async fn change(
     access: OrderAccess,
     change: RenewalChange,
 ) -> Result<SeasonTicket, Problem> {
-    let Call { app, caller, .. } = call;
+    let Call { app, caller, request } = call;
     let (named, is_staff) = access.resolve(change.needs_staff())?;
     let ticket = Box::pin(SeasonTicket::read(app, &named.value)).await?.ok_or_else(not_open)?;
+    let lead = ticket.lead().id;
+
+    // The shop's form can be sent again with other places, which is another change.
+    let key = request.for_part(operations::fingerprint(&change)).key();
+    let origin = Origin { key, by: caller.user };
+    let is_repeat = request.repeatable
+        && operations::earlier::<ChangeRenewal>(app, lead.into(), key, 0).await?.is_some();
+
+    for checks in (1..=CHECKS_MAX).filter(|_| !is_repeat) {
+        operations::settle(app, lead.into()).await?;
+        let goal = Box::pin(plan(call, lead, &change, is_staff)).await?;
+        match operations::perform(app, origin, goal).await {
+            Ok(()) => break,
+            Err(problem)
+                if problem.code() == ErrorCode::BookingStateConflict && checks < CHECKS_MAX => {}
+            Err(problem) => return Err(problem),
+        }
+    }
+    Box::pin(SeasonTicket::read_by_id(app, lead)).await
+}
+
+/// Checks a change against the renewal as it is now, and returns the goal that makes it.
+async fn plan(
+    call: &Call,
+    lead: BookingId,
+    change: &RenewalChange,
+    is_staff: bool,
+) -> Result<ChangeRenewal, Problem> {
+    let Call { app, caller, request } = call;
+    let ticket = Box::pin(SeasonTicket::read_by_id(app, lead)).await?;
     check_open(&ticket)?;
     if change.needs_staff() && !is_staff {
         let detail = "only the box office can change a renewal's substitutes, prices or deadline";
@@ -302,6 +291,7 @@ pub async fn change(
     let old = Box::pin(RenewalTerms::read(app, &season, lead)).await?.ok_or_else(not_open)?;
     let full_type = Box::pin(concessions::full_price_type(app, season.next().id)).await?;
     let new = change.applied_to((lead, &old), &season, &plans, &full_type)?;
+
     if !is_staff {
         check_own_change(&season, &old, &new)?;
         Box::pin(check_sellers(call, &season, &old, &new)).await?;
@@ -311,143 +301,70 @@ pub async fn change(
     let unsold = Box::pin(concessions::unsold(app, &season)).await?;
     concessions::check_sold(&unsold, |name| new.types.contains(name))?;
 
-    if new.until_ms > old.until_ms {
-        Box::pin(record_deadline(call, &season, new.until_ms, 0)).await?;
-    }
-    let meanwhile = exceptions_meanwhile(&old, &new);
-    if meanwhile != old.exceptions {
-        meanwhile.write(call, &season, lead.user).await?;
-    }
-    let changed = match Box::pin(holds::complete_with(app, &season, lead, Some(&new))).await {
-        Err(problem) if problem.status().is_client_error() => {
-            Box::pin(undo(call, &season, lead, old, &new)).await?;
-            return Err(problem);
+    let amendment = Amendment::of(&season, lead.id)
+        .with_contents(&old, &new)
+        .with_deadline(new.is_extension.then_some(new.until_ms));
+
+    // Subscribers see their own changes as they make them.
+    let differs = amendment.changes_contents() || new.until_ms != old.until_ms;
+    let news = News::Changed { nonce: hash64(&request.key().to_bytes()) };
+    Ok(ChangeRenewal { amendment, news: (is_staff && differs).then_some(news) })
+}
+
+/// An amendment, and the email that follows it.
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct ChangeRenewal {
+    pub(super) amendment: Amendment,
+    pub(super) news: Option<News>,
+}
+
+impl ChangeRenewal {
+    async fn step(&self, phase: &mut Phase, run: &Run) -> Result<Next<()>, Problem> {
+        let is_applied = matches!(phase, Phase::Applied);
+        let next = self.amendment.advance(phase, run).await?;
+        let Some(news) = self.news.filter(|_| matches!(next, Next::Finished(()))) else {
+            return Ok(next);
+        };
+
+        if !is_applied {
+            *phase = Phase::Applied;
+            return Ok(Next::Continue { done: 3, total: 3 });
         }
-        outcome => outcome?,
-    };
-    if new.is_extension {
-        Box::pin(deadline::cover(app, &season.id, new.until_ms)).await?;
-    }
-
-    // Another change has overtaken this one, which may have put its own places on some dates afterwards.
-    if changed.record.seats != new.seats || changed.record.standing != new.standing {
-        return Box::pin(holds::complete(app, &season, changed.lead())).await;
-    }
-    if meanwhile != new.exceptions {
-        new.exceptions.write(call, &season, lead.user).await?;
-    }
-
-    // Subscribers see their own changes as they make them. An earlier attempt may have made the change, and failed here.
-    if is_staff && (differ(&old, &new) || app.is_resumed()) {
-        let news = News::Changed { nonce: hash64(&call.request.key().to_bytes()) };
-        renewals::tell_of_change(app, lead, news).await?;
-    }
-    Ok(changed)
-}
-
-fn differ(old: &RenewalTerms, new: &RenewalTerms) -> bool {
-    (&old.seats, &old.standing, &old.types, &old.exceptions, old.until_ms)
-        != (&new.seats, &new.standing, &new.types, &new.exceptions, new.until_ms)
-}
-
-/// Restores the earlier terms after a date has refused the new ones.
-async fn undo(
-    call: &Call,
-    season: &Season,
-    lead: &StoredOrder,
-    mut old: RenewalTerms,
-    new: &RenewalTerms,
-) -> Result<(), Problem> {
-    if new.exceptions != old.exceptions {
-        old.exceptions.write(call, season, lead.user).await?;
-    }
-
-    // A payment or another change may have come first, and then the lead is not this change's to restore.
-    let lead = call.app.inventory.order(lead.id).await?.value;
-    let record = lead.ledger.season.as_deref();
-    let is_amended = record.is_some_and(|it| it.seats == new.seats && it.standing == new.standing);
-    if lead.state != BookingState::Held {
-        return Ok(());
-    }
-
-    old.until_ms = lead.expires_ms;
-    let restored = if is_amended {
-        Box::pin(holds::complete_with(&call.app, season, &lead, Some(&old))).await
-    } else {
-        Box::pin(holds::complete(&call.app, season, &lead)).await
-    };
-    match restored {
-        Err(problem) if problem.status().is_server_error() => Err(problem),
-        // If the old places are gone too, opening the renewal names the date, and another change repairs it.
-        Ok(_) | Err(_) => Ok(()),
-    }
-}
-
-async fn extend_one(
-    app: &App,
-    season: &Season,
-    lead: &StoredOrder,
-    until_ms: u64,
-    unsold: &BTreeSet<String>,
-) -> Result<(), Problem> {
-    if !holds::is_open_renewal(lead) {
-        return Err(not_open());
-    }
-    let mut terms = Box::pin(RenewalTerms::read(app, season, lead)).await?.ok_or_else(not_open)?;
-    concessions::check_sold(unsold, |name| terms.types.contains(name))?;
-    (terms.until_ms, terms.is_extension) = (terms.until_ms.max(until_ms), true);
-    Box::pin(holds::complete_with(app, season, lead, Some(&terms))).await?;
-
-    if until_ms > lead.expires_ms {
-        renewals::tell_of_change(app, lead, News::Changed { nonce: until_ms }).await?;
-    }
-    Ok(())
-}
-
-/// Extends one page of a season's open renewals.
-pub async fn extend_all(
-    call: &Call,
-    season: &Season,
-    extension: RenewalExtension,
-) -> Result<ExtendedRenewals, Problem> {
-    let app = &call.app;
-    let until_ms = parse_time("renewUntil", &extension.renew_until)?;
-    let after = extension.cursor.as_deref().map_or(Ok(0), str::parse::<u32>);
-    let after =
-        after.map_err(|_| Problem::field("cursor", "must be a nextCursor of this route"))?;
-    check_deadline(season, until_ms)?;
-    if next_date::is_due(season) {
-        let detail = "the renewals' first date is cancelled; extend them once they have moved to the next, in a few minutes";
-        return Err(Problem::new(ErrorCode::BookingExpired, detail));
-    }
-    if season.renewal_deadline_ms().is_none() {
-        let detail = "the season has no open renewals; offer them again";
-        return Err(Problem::new(ErrorCode::BookingExpired, detail));
-    }
-    Box::pin(record_deadline(call, season, until_ms, until_ms)).await?;
-    let unsold = &Box::pin(concessions::unsold(app, season)).await?;
-
-    let (mut leads, next) = read_orders(app, season.next().id, after, PAGE_BOOKINGS).await?;
-    leads.retain(|order| {
-        let record = order.ledger.season.as_deref();
-        record.is_some_and(|it| it.season == season.id && it.renewal && it.lead.is_none())
-            && order.state.owns_seats()
-            && order.state != BookingState::Confirmed
-    });
-    let work = Vec::from_iter(
-        leads.iter().map(|it| Box::pin(extend_one(app, season, it, until_ms, unsold))),
-    );
-    let outcomes: Vec<_> = stream::iter(work).buffered(CONCURRENT_RENEWALS_MAX).collect().await;
-    Box::pin(deadline::cover(app, &season.id, until_ms)).await?;
-
-    let next_cursor = next.map(|it| it.to_string());
-    let mut results = ExtendedRenewals { next_cursor, ..ExtendedRenewals::default() };
-    for (lead, outcome) in leads.iter().zip(outcomes) {
-        match outcome {
-            Ok(()) => results.extended += 1,
-            Err(problem) if problem.status().is_server_error() => return Err(problem),
-            Err(_) => results.refused_booking_ids.push(lead.id.to_string()),
+        let app = &run.app.without_record();
+        if let Some(lead) = optional(app.inventory.order(self.amendment.lead()).await)? {
+            unless_refused(Box::pin(renewals::queue(app, &lead.value, news)).await)?;
         }
+        Ok(next)
     }
-    Ok(results)
+}
+
+impl Goal for ChangeRenewal {
+    const KIND: &'static str = "change-renewal";
+    type State = Phase;
+    type Outcome = ();
+
+    fn subject(&self) -> Subject {
+        self.amendment.subject()
+    }
+
+    fn organisation(&self) -> Option<OrganisationId> {
+        self.amendment.organisation()
+    }
+
+    /// A deadline can't wait for the upgrade, and needs no reservation.
+    fn waits_for_upgrade(&self) -> bool {
+        self.amendment.changes_contents()
+    }
+
+    fn early_outcome(&self, phase: &Phase) -> Option<()> {
+        matches!(phase, Phase::Applied).then_some(())
+    }
+
+    fn advance<'a>(
+        &'a self,
+        phase: &'a mut Phase,
+        run: &'a Run,
+    ) -> BoxFuture<'a, Result<Next<()>, Problem>> {
+        self.step(phase, run).boxed()
+    }
 }

@@ -3,41 +3,42 @@
 //! The cancellation releases the leads, so only its held parts tell an open renewal from a declined one. The new lead
 //! has the old one's user, and so its prices and substitutes. The feed sends the new link, as for any offer.
 //!
-//! The code handles these failures:
-//! - The server crashes after it has released the parts: the renewal's attributes already name the new date.
+//! Each move is an operation on the old lead, so it overlaps with no change, withdrawal or erasure. The new holds take their
+//! places from the old ones, which are never free in between. The code handles these failures:
+//! - The server crashes: the operation goes on, and the next round of `upkeep.rs` begins the other moves.
 //! - Two servers do the same, or one does it again: the new lead's key follows from its user.
-//! - A seat is taken meanwhile, or an open lead named no parts: the season stays interrupted, and so sells nothing.
+//! - A date refuses: the season stays interrupted, and so sells nothing.
+//! - The upgrade is not finalised: the old holds are released first, since a deadline can't wait for it.
 //! - The new date is cancelled too before all have moved: the leads of both dates move, each renewal's latest one.
 //! - The buyer was erased: the parts are released, and no offer follows.
 
 use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
-use futures_util::future::join_all;
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use futures_util::future::BoxFuture;
+use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::CLUSTER;
 use rowlock_client::key::request_key;
 use rowlock_client::seasons::{SeasonDate, SeasonHold};
-use rowlock_client::types::{Event, EventId, EventState, RequestKey, UserId};
+use rowlock_client::types::{BookingId, BookingState, Event, EventId, EventState, OrganisationId};
 use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::{renewal, season as key};
 use rowlock_facts::attributes::names::{RenewalRecord, SeasonRecord};
+use serde::{Deserialize, Serialize};
 
-use super::{CONCURRENT_RENEWALS_MAX, is_incomplete, list_under_address};
+use super::{CONCURRENT_RENEWALS_MAX, reminders};
 use crate::access::booking_pages::read_orders;
 use crate::access::find::optional;
 use crate::app::App;
 use crate::caches::renewal_scans::BookingCursor;
 use crate::notify::renewals::is_lead_in;
+use crate::operations::{self, Goal, Next, Origin, Run, Subject};
 use crate::request::Request;
+use crate::seasons::holds::{self, SeasonTicket, is_incomplete};
 use crate::seasons::renewal_fate::Fate;
+use crate::seasons::renewal_moves::{lead_key, successor};
 use crate::seasons::renewal_terms::RenewalTerms;
 use crate::seasons::subscribers::PAGE_BOOKINGS;
-use crate::seasons::{Season, SeasonStatus, holds};
-
-/// Returns the key of the lead that replaces a cancelled one. It is stored, so it must not change.
-pub(super) fn lead_key(season: &Season, guest: UserId) -> RequestKey {
-    Request::of_season(&season.id, format!("next date of {guest}")).key()
-}
+use crate::seasons::{Season, SeasonStatus, unless_refused};
 
 /// Returns the dates that may have the lead of an open renewal: from the recorded one to the first that remains.
 pub(super) fn dates_with_leads(season: &Season) -> Vec<&Event> {
@@ -153,8 +154,11 @@ pub(super) async fn offer_one(
 ) -> Result<bool, Problem> {
     let Some(record) = old.ledger.season.as_deref() else { return Ok(true) };
     let is_lead = record.season == season.id && record.renewal && record.lead.is_none();
-    let is_over = old.state.was_sold() || old.expires_ms <= season.now_ms;
-    if !is_lead || is_over || holds::was_taken_back(old) {
+    if !is_lead || old.state.was_sold() || holds::was_taken_back(old) {
+        return Ok(true);
+    }
+    if old.expires_ms <= season.now_ms {
+        Box::pin(reminders::announce_lapse_before_move(app, season, old)).await?;
         return Ok(true);
     }
     // The cancellation has yet to end this lead.
@@ -163,55 +167,172 @@ pub(super) async fn offer_one(
     }
 
     match Box::pin(Fate::of(app, season, old, record)).await? {
-        Fate::Waiting | Fate::Moved => {}
-        Fate::Unknown => return Ok(false),
+        Fate::Waiting | Fate::Moved | Fate::Unknown => {}
         Fate::Current | Fate::Declined | Fate::Lapsed | Fate::TooFewDates => return Ok(true),
     }
-
-    // If it has moved to a date that is gone too, its lead there has the terms.
-    let (date, moved_key) = (season.next().id, lead_key(season, old.user));
-    let later = season.dates.iter().map(|it| it.id).skip_while(|&id| id != old.event).skip(1);
-    let between = Vec::from_iter(later.take_while(|&id| id != date));
-    for gone in between {
-        if app.inventory.has_hold(gone, old.user, moved_key).await?.value {
-            return Ok(true);
-        }
-    }
-
-    if !app.inventory.has_hold(date, old.user, moved_key).await?.value {
-        let patch = Patch::default().set(renewal::NEXT_DATE, date);
-        app.set_attributes(RenewalRecord::of(old.user), patch, CLUSTER, request_key()).await?;
-
-        let releases = Vec::from_iter(
-            record.parts.iter().map(|&part| app.inventory.release(part, CLUSTER, request_key())),
-        );
-        for released in join_all(releases).await {
-            optional(released)?;
-        }
-    }
-    if old.extras.buyer.is_none() {
+    // If it has moved to a date that is gone too, its lead there moves on.
+    if Box::pin(successor(app, old)).await?.is_some_and(|lead| !is_incomplete(&lead)) {
         return Ok(true);
     }
 
-    let lead = Box::pin(hold_lead(app, season, old)).await?;
-    Box::pin(list_under_address(app, &lead)).await?;
-    if is_incomplete(&lead) {
-        Box::pin(holds::complete(app, season, &lead)).await?;
-    }
+    // The move is owed whatever becomes of the request that has noticed it.
+    let goal = MoveRenewal { lead: old.id.0, organisation: season.stored_organisation() };
+    let origin = Origin { key: request_key(), by: CLUSTER };
+    operations::perform(&app.for_attempt(None), origin, goal).await?;
     Ok(true)
 }
 
-async fn hold_lead(app: &App, season: &Season, old: &StoredOrder) -> Result<StoredOrder, Problem> {
-    let terms = Box::pin(RenewalTerms::read(app, season, old)).await?;
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct MoveRenewal {
+    /// The lead on the cancelled date.
+    lead: u128,
+    organisation: Option<u128>,
+}
+
+impl MoveRenewal {
+    async fn carry_out(&self, run: &Run) -> Result<(), Problem> {
+        let app = &run.app.without_record();
+        let ticket = Box::pin(SeasonTicket::read_by_id(app, BookingId(self.lead))).await?;
+        let season = Box::pin(Season::read(app, &ticket.record.season)).await?.value;
+        if season.status() == SeasonStatus::Ended {
+            return Ok(());
+        }
+
+        let lead = match Box::pin(successor(app, ticket.lead())).await? {
+            Some(lead) => Some(lead),
+            None => Box::pin(hold_lead(app, run, &season, &ticket)).await?,
+        };
+        if let Some(lead) = &lead {
+            // The lead of that date moves on, and takes over the holds that are left.
+            if season.is_cancelled(lead.event) {
+                return Ok(());
+            }
+            unless_refused(Box::pin(holds::list_under_address(app, lead)).await)?;
+            if is_incomplete(lead) {
+                Box::pin(holds::complete(app, &season, lead)).await?;
+            }
+        }
+
+        let left = Box::pin(held_parts(app, &ticket)).await?;
+        let left = Vec::from_iter(left.iter().map(|part| part.id));
+        holds::release_parts(app, &run.request, &left).await
+    }
+}
+
+impl Goal for MoveRenewal {
+    const KIND: &'static str = "move-renewal";
+    type State = ();
+    type Outcome = ();
+
+    fn subject(&self) -> Subject {
+        BookingId(self.lead).into()
+    }
+
+    fn organisation(&self) -> Option<OrganisationId> {
+        self.organisation.map(OrganisationId)
+    }
+
+    fn waits_for_upgrade(&self) -> bool {
+        false
+    }
+
+    fn advance<'a>(&'a self, (): &'a mut (), run: &'a Run) -> BoxFuture<'a, Result<Next<()>, Problem>> {
+        // The next round begins a refused move again, and that goes on from the holds which this one has made.
+        let step = async move {
+            let moved = Box::pin(self.carry_out(run)).await;
+            moved.map(Next::Finished).or_else(Next::refused_unless_outage)
+        };
+        step.boxed()
+    }
+}
+
+/// Returns the further dates that the old lead holds at this moment.
+async fn held_parts(app: &App, ticket: &SeasonTicket) -> Result<Vec<StoredOrder>, Problem> {
+    let mut parts = Vec::new();
+    for id in Box::pin(holds::part_ids(app, ticket)).await? {
+        parts.extend(optional(app.inventory.order(id).await)?.map(|found| found.value));
+    }
+    parts.retain(|part| part.state == BookingState::Held);
+    Ok(parts)
+}
+
+/// Holds the new lead on the season's next date. Returns `None` if nobody is to get an offer.
+async fn hold_lead(
+    app: &App,
+    run: &Run,
+    season: &Season,
+    ticket: &SeasonTicket,
+) -> Result<Option<StoredOrder>, Problem> {
+    let (old, date) = (ticket.lead(), season.next());
+    let attributes = RenewalRecord::of(old.user);
+    let stored = app.fresh_attributes(attributes).await?;
+    if stored.has(renewal::DECLINED) || stored.has(renewal::WITHDRAWN) {
+        return Ok(None);
+    }
+
+    let patch = Patch::default().set(renewal::NEXT_DATE, date.id);
+    app.set_attributes(attributes, patch, CLUSTER, run.request.step_key()).await?;
+    let Some(buyer) = old.extras.buyer.as_deref() else { return Ok(None) };
+
+    // A change that the cancellation has overtaken has reached only the further dates.
+    let parts = Box::pin(held_parts(app, ticket)).await?;
+    let terms = Box::pin(RenewalTerms::read(app, season, parts.first().unwrap_or(old))).await?;
     let terms = terms.ok_or_else(Problem::internal)?;
-    let (priced, date) = (terms.priced_season(), season.next());
+
+    // A hold that can't be taken over would be in the way.
+    let mut in_the_way = Vec::new();
+    for part in &parts {
+        if !terms.are_held_by(part) || !operations::is_available(app, part.id.slot()).await? {
+            in_the_way.push(part.id);
+        }
+    }
+    holds::release_parts(app, &run.request, &in_the_way).await?;
 
     let mut record = SeasonDate::default();
     (record.season, record.renewal) = (season.id.clone(), true);
     (record.seats, record.standing) = (terms.seats_on(date.id), terms.standing.clone());
+
+    let priced = terms.priced_season();
     let mut hold = SeasonHold::new(old.user, season.name.clone(), priced.shares(date), record);
-    (hold.until_ms, hold.buyer) = (terms.until_ms, old.extras.buyer.as_deref().cloned());
+    (hold.until_ms, hold.buyer) = (terms.until_ms.max(old.expires_ms), Some(buyer.clone()));
 
     let (hold, key) = ((hold, &terms.types[..]), lead_key(season, old.user));
-    Ok(Box::pin(holds::hold_date(app, (&priced, date), hold, CLUSTER.into(), key)).await?.value)
+    let held = Box::pin(holds::hold_date(app, (&priced, date), hold, CLUSTER.into(), key)).await?;
+    Ok(Some(held.value))
+}
+
+/// Releases the further dates of unpaid renewals whose first date is gone, so that they can be offered again.
+pub(super) async fn release_orphans(
+    app: &App,
+    request: &Request,
+    season: &Season,
+) -> Result<(), Problem> {
+    // Renewals that have already moved have their lead on the next date.
+    let event_of = |id: BookingId| (id.slot().number(), id.locator().event_no());
+    let mut next_event = None;
+    for date in Vec::from_iter(season.remaining()) {
+        let mut next = Some(0);
+        while let Some(after) = next {
+            let orders;
+            (orders, next) = read_orders(app, date.id, after, PAGE_BOOKINGS).await?;
+            if date.id == season.next().id {
+                next_event = next_event.or_else(|| orders.first().map(|it| event_of(it.id)));
+            }
+
+            let mut orphans = Vec::new();
+            for order in &orders {
+                let record =
+                    order.ledger.season.as_deref().filter(|_| order.state == BookingState::Held);
+                let lead =
+                    record.filter(|it| it.season == season.id && it.renewal).and_then(|it| it.lead);
+                if let Some(lead) = lead.filter(|&lead| Some(event_of(lead)) != next_event) {
+                    // A move that is under way takes the hold over.
+                    operations::settle(app, lead.into()).await?;
+                    orphans.push(order.id);
+                }
+            }
+            holds::release_parts(app, request, &orphans).await?;
+        }
+    }
+    Ok(())
 }

@@ -16,7 +16,7 @@ use rowlock_facts::attributes::names::{RenewalRecord, SeasonRecord};
 use rowlock_facts::attributes::{Patch, keys};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::shard::hash64;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::next_date;
@@ -25,9 +25,10 @@ use crate::access::find;
 use crate::app::{App, Call};
 use crate::auth::emails::require_mailer;
 use crate::notify::renewals::{self, News, is_lead_in};
-use crate::seasons::Season;
 use crate::seasons::holds::is_open_renewal;
+use crate::seasons::renewal_fate::Fate;
 use crate::seasons::subscribers::PAGE_BOOKINGS;
+use crate::seasons::{Season, renewal_moves};
 
 const MESSAGE_CHARS_MAX: usize = 2_000;
 const REMIND_DAYS_MAX: u32 = 89;
@@ -40,30 +41,41 @@ pub struct NewReminders {
     booking_id: Option<String>,
 }
 
-/// Checks what an offer says about its emails, and returns the change to the season.
-pub(super) fn settings(
-    message: Option<&str>,
+/// The settings that an offer gives the emails of its whole season. Each stays as it is unless it is named.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub(super) struct EmailSettings {
+    message: Option<String>,
     remind_days: Option<u32>,
-) -> Result<Patch<SeasonRecord>, Problem> {
-    let mut patch = Patch::default();
-    if let Some(message) = message {
-        let message = message.trim().replace("\r\n", "\n");
+}
+
+impl EmailSettings {
+    pub(super) fn parse(message: Option<&str>, remind_days: Option<u32>) -> Result<Self, Problem> {
+        let message = message.map(|text| text.trim().replace("\r\n", "\n"));
         let is_forbidden = |character: char| character.is_control() && character != '\n';
-        if message.chars().count() > MESSAGE_CHARS_MAX || message.chars().any(is_forbidden) {
+        if let Some(text) = &message
+            && (text.chars().count() > MESSAGE_CHARS_MAX || text.chars().any(is_forbidden))
+        {
             let fault = format!("must be plain text of at most {MESSAGE_CHARS_MAX} characters");
             return Err(Problem::field("message", fault));
         }
-        patch = patch.set(keys::season::RENEWAL_MESSAGE, message);
-    }
 
-    if let Some(days) = remind_days {
-        if days > REMIND_DAYS_MAX {
+        if remind_days.is_some_and(|days| days > REMIND_DAYS_MAX) {
             let fault = format!("must be at most {REMIND_DAYS_MAX}");
             return Err(Problem::field("remindDaysBefore", fault));
         }
-        patch = patch.set_or_remove(keys::season::REMIND_DAYS, (days > 0).then_some(days));
+        Ok(Self { message, remind_days })
     }
-    Ok(patch)
+
+    pub(super) fn patch(&self) -> Patch<SeasonRecord> {
+        let mut patch = Patch::default();
+        if let Some(message) = &self.message {
+            patch = patch.set(keys::season::RENEWAL_MESSAGE, message.clone());
+        }
+        if let Some(days) = self.remind_days {
+            patch = patch.set_or_remove(keys::season::REMIND_DAYS, (days > 0).then_some(days));
+        }
+        patch
+    }
 }
 
 /// Queues a reminder to one subscriber, or to all whose renewal is open.
@@ -148,6 +160,8 @@ pub(super) async fn queue_due(app: &App, listed: &Season) -> Result<(), Problem>
             {
                 has_found_any = true;
                 Box::pin(queue_once(app, lead, news, due_ms)).await?;
+            } else if lead.expires_ms > since_ms {
+                Box::pin(announce_lapse_before_move(app, &season, lead)).await?;
             }
         }
     }
@@ -155,6 +169,28 @@ pub(super) async fn queue_due(app: &App, listed: &Season) -> Result<(), Problem>
     if has_found_any || now_ms >= until_ms {
         let patch = Patch::default().set(keys::season::RENEWALS_NOTIFIED, now_ms);
         app.set_attributes(SeasonRecord::of(&season.id), patch, CLUSTER, request_key()).await?;
+    }
+    Ok(())
+}
+
+/// Tells a subscriber that their deadline has passed before their renewal could leave its cancelled date.
+pub(super) async fn announce_lapse_before_move(
+    app: &App,
+    season: &Season,
+    lead: &StoredOrder,
+) -> Result<(), Problem> {
+    let deadline_ms = lead.expires_ms;
+    let is_due = (deadline_ms..deadline_ms + LATENESS_MS_MAX).contains(&season.now_ms);
+    let has_lost_its_date = lead.state == BookingState::Released && season.is_cancelled(lead.event);
+    let Some(record) = lead.ledger.season.as_deref().filter(|_| is_due && has_lost_its_date) else {
+        return Ok(());
+    };
+
+    let fate = Box::pin(Fate::of(app, season, lead, record)).await?;
+    let stored = app.fresh_attributes(RenewalRecord::of(lead.user)).await?;
+    let was_open = matches!(fate, Fate::Lapsed | Fate::Moved) && !stored.has(keys::renewal::DECLINED);
+    if was_open && Box::pin(renewal_moves::successor(app, lead)).await?.is_none() {
+        Box::pin(queue_once(app, lead, News::Lapsed { deadline_ms }, deadline_ms)).await?;
     }
     Ok(())
 }
@@ -168,31 +204,4 @@ async fn queue_once(app: &App, lead: &StoredOrder, news: News, due_ms: u64) -> R
     renewals::queue(app, lead, news).await?;
     let patch = Patch::default().set(keys::renewal::NOTIFIED, due_ms);
     Ok(app.set_attributes(RenewalRecord::of(lead.user), patch, CLUSTER, request_key()).await?)
-}
-
-/// Tells subscribers of new prices, after a change of the season.
-pub async fn announce_prices(call: &Call, old: &Season, new: &Season) -> Result<(), Problem> {
-    let categories = changed_categories(&old.prices, &new.prices);
-    let concessions: [u64; 8] = std::array::from_fn(|at| {
-        let Some(after) = new.concessions.get(at) else { return 0 };
-        let before = old.concession(&after.name);
-        before.map_or(0, |before| changed_categories(&before.prices, &after.prices))
-    });
-    if (categories == 0 && concessions == [0; 8]) || new.renewal_deadline_ms().is_none() {
-        return Ok(());
-    }
-
-    let nonce = hash64(&call.request.key().to_bytes());
-    let news = News::Repriced { nonce, categories, concessions };
-    renewals::queue_for_all(&call.app, new, news).await.map_err(Problem::after_side_effect)
-}
-
-fn changed_categories(old: &[u64], new: &[u64]) -> u64 {
-    let mut categories = 0;
-    for (category, (before, after)) in (0..).zip(old.iter().zip(new)) {
-        if before != after {
-            categories |= News::category_bit(category);
-        }
-    }
-    categories
 }

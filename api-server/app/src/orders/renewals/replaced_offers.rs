@@ -7,7 +7,6 @@
 use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
 use rowlock_client::Error;
-use rowlock_proto::ErrorCode;
 
 use super::has_ended;
 use crate::access::booking_pages::read_orders;
@@ -20,14 +19,6 @@ use crate::seasons::{Season, table};
 fn is_ended_offer(order: &StoredOrder) -> bool {
     let record = order.ledger.season.as_deref();
     has_ended(order) && record.is_some_and(|it| it.renewal && it.lead.is_none())
-}
-
-/// Returns `None` if the season was deleted.
-async fn read_season(app: &App, id: &str) -> Result<Option<Season>, Problem> {
-    match Box::pin(Season::read(app, id)).await {
-        Err(problem) if problem.code() == ErrorCode::SeasonNotFound => Ok(None),
-        read => Ok(Some(read?.value)),
-    }
 }
 
 /// Returns the ended offers to a subscriber who has no email address. The cluster has no index of names.
@@ -59,7 +50,7 @@ async fn belongs_to(app: &App, season: &Season, offer: &StoredOrder) -> Result<b
     let (date, next) = (app.cached_event(offer.event).await?, season.next());
     Ok(date.spec.organisation == next.spec.organisation
         && date.spec.venue == next.spec.venue
-        && read_season(app, &record.season).await?.is_none())
+        && Season::read_if_exists(app, &record.season).await?.is_none())
 }
 
 /// Returns the leads of the offers that `root` has replaced. Other bookings than a season ticket's first cost no query.
@@ -81,7 +72,7 @@ pub(crate) async fn find(app: &App, root: &StoredOrder) -> Result<Vec<StoredOrde
         return Ok(Vec::new());
     }
 
-    let Some(season) = read_season(app, &record.season).await? else { return Ok(Vec::new()) };
+    let Some(season) = Season::read_if_exists(app, &record.season).await? else { return Ok(Vec::new()) };
     if is_known_by_name {
         candidates = Box::pin(offers_to_name(app, &season, &holder.name)).await?;
     }

@@ -3,6 +3,7 @@
 //! The code handles these failures:
 //! - The server crashes, or the queue of emails is full: the season keeps its deadline until all is done, so the next round
 //!   goes on. An email that was queued but not recorded is repeated with the same Message-ID.
+//! - All dates are cancelled: only the mark of a refusal tells a declined renewal from an open one.
 //! - A renewal is being paid: it is left alone, and visited again in the next round.
 
 use api_base::problem::Problem;
@@ -24,7 +25,7 @@ use crate::request::Request;
 use crate::seasons::holds::{self, SeasonTicket};
 use crate::seasons::renewal_fate::Fate;
 use crate::seasons::subscribers::PAGE_BOOKINGS;
-use crate::seasons::{Season, SeasonStatus};
+use crate::seasons::{Season, SeasonStatus, renewal_moves};
 
 pub(super) fn is_due(season: &Season) -> bool {
     season.status() == SeasonStatus::Ended
@@ -72,10 +73,19 @@ async fn end_one(app: &App, season: &Season, lead: &StoredOrder) -> Result<bool,
         Fate::Current if lead.state != BookingState::Held => {
             return Ok(!matches!(lead.state, BookingState::Paying | BookingState::Capturing));
         }
-        Fate::Current | Fate::Waiting => Box::pin(tell_once(app, lead)).await?,
+        Fate::Current | Fate::Waiting | Fate::Unknown => Box::pin(tell_once(app, lead)).await?,
         // An earlier round may have released only some of its dates.
         Fate::TooFewDates => {}
-        Fate::Moved | Fate::Unknown | Fate::Declined | Fate::Lapsed => return Ok(true),
+        Fate::Moved => {
+            // A move that has got no lead leaves nobody else to tell the subscriber.
+            let is_declined =
+                app.fresh_attributes(RenewalRecord::of(lead.user)).await?.has(renewal::DECLINED);
+            if is_declined || Box::pin(renewal_moves::successor(app, lead)).await?.is_some() {
+                return Ok(true);
+            }
+            Box::pin(tell_once(app, lead)).await?;
+        }
+        Fate::Declined | Fate::Lapsed => return Ok(true),
     }
 
     let ticket = Box::pin(SeasonTicket::read(app, lead)).await?.ok_or_else(Problem::internal)?;

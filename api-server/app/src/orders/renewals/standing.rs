@@ -12,8 +12,7 @@ use rowlock_proto::ErrorCode;
 use super::other_tickets::OtherTickets;
 use super::{Batch, OfferOptions, Renewal, has_ended};
 use crate::app::App;
-use crate::seasons::incomplete_renewals::CONCURRENT_RENEWALS_MAX;
-use crate::seasons::{Season, holds};
+use crate::seasons::{CONCURRENT_RENEWALS_MAX, Season, holds};
 
 /// True if the offer would hold new standing places. A subscriber who was offered them before may have them already.
 async fn needs_places(
