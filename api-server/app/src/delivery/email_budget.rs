@@ -1,7 +1,8 @@
 //! Daily budgets of the emails that an organisation's staff cause.
 //! They keep one organisation from spoiling the sender's reputation, or using up the mail provider's quota, for all.
 //!
-//! A request that does nothing but send emails is refused. Any other succeeds, and its emails wait in the queue.
+//! A request that does nothing but send emails is refused. Any other succeeds, and its emails wait in the queue. A message
+//! that reaches a limit halfway waits as an operation.
 //!
 //! The cluster counts, so the budgets hold across API servers and restarts. While a seller's shard does not
 //! answer, requests that need its budget fail, and each server counts the queue's emails for itself.
@@ -12,7 +13,7 @@ use std::sync::{Mutex, PoisonError};
 use api_base::problem::Problem;
 use api_base::time;
 use rowlock_client::budgets::{Charge, Counter, DAY_MS};
-use rowlock_client::types::{BookingId, Event, OrganisationId};
+use rowlock_client::types::{BookingId, Event, OrganisationId, RequestKey};
 use rowlock_client::{Client, Error};
 use rowlock_proto::ErrorCode;
 use serde_json::json;
@@ -44,7 +45,8 @@ impl EmailLimits {
 /// The ways in which staff have a booking's tickets sent.
 #[derive(Clone, Copy, Debug)]
 pub enum BookingEmail {
-    Resent,
+    /// The repeats of the request with this key count once.
+    Resent(RequestKey),
     NewAddress,
 }
 
@@ -93,23 +95,22 @@ impl EmailBudget {
         Self { limits, local: Mutex::default() }
     }
 
-    /// Charges for a part of a message. `text` identifies the message, and `part` these `emails` recipients of it, so
-    /// that a repeated request is free.
-    pub async fn spend_on_message(
+    /// Charges for a message to an event's ticket holders, which `text` identifies, so that a repeat is free. It also
+    /// charges for the email with the key `first_email`, which [`Self::admit`] then allows.
+    pub(crate) async fn spend_on_message(
         &self,
         inventory: &Client,
         event: &Event,
         text: &[u8],
-        part: &[u8],
-        emails: usize,
+        first_email: Option<&str>,
     ) -> Result<(), Problem> {
         let of_event = ("event-messages", "messages for an event");
         let of_seller = ("organisation-messages", "different messages for an organisation");
-        let costs = [
+        let mut costs = vec![
             Cost::new(of_event, (&event.id.to_bytes(), text), 1, self.limits.event_messages),
             Cost::new(of_seller, (&[], text), 1, self.limits.seller_messages),
-            self.emails(&[text, part].concat(), u32::try_from(emails).unwrap_or(u32::MAX)),
         ];
+        costs.extend(first_email.map(|key| self.emails(key.as_bytes(), 1)));
         self.spend(inventory, event, &costs).await
     }
 
@@ -121,14 +122,16 @@ impl EmailBudget {
         booking: BookingId,
         kind: BookingEmail,
     ) -> Result<(), Problem> {
-        let (policy, limit) = match kind {
-            BookingEmail::Resent => (BOOKING_EMAILS, self.limits.booking_emails),
+        let (policy, limit, item) = match kind {
+            BookingEmail::Resent(key) => {
+                (BOOKING_EMAILS, self.limits.booking_emails, key.to_bytes())
+            }
             BookingEmail::NewAddress => (
                 ("booking-addresses", "new addresses for a booking"),
                 self.limits.booking_addresses,
+                rand::random(),
             ),
         };
-        let item = rand::random::<[u8; 8]>();
         let cost = Cost::new(policy, (&booking.to_bytes(), &item), 1, limit);
         self.spend(inventory, event, &[cost, self.emails(&item, 1)]).await
     }

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::notice::Queued;
 use super::trigger::{Reschedule, Trigger};
-use super::{NOBODY, Notifier, PAGE_BOOKINGS, none_if_missing};
+use super::{NOBODY, Notifier, PAGE_BOOKINGS, none_if_missing, unavailable};
 use crate::access::booking_pages::read_orders;
 use crate::delivery::email_queue::{Job, Outcome, Priority};
 
@@ -40,10 +40,8 @@ impl Notifier {
             {
                 let rest = Queued::NewDate { event, reschedule, after }.json();
                 let job = Job::notice(&event.to_string(), Priority::Delayed, event, rest);
-                self.app
-                    .email_queue
-                    .add_or_drop(&self.app.inventory, job, Outcome::OverBudget)
-                    .await;
+                let delayed = self.app.email_queue.delay(&self.app.inventory, job).await;
+                delayed.map_err(|problem| unavailable(problem.code().as_str()))?;
             }
 
             // One page may fail because of a single recipient, for whom the next page must not wait.

@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 use super::notice::{Queued, Written};
 use super::{Notifier, Transport, lookups, renewals};
 use crate::app::App;
-use crate::delivery::email_queue::{Outcome, Place, Prepared, Priority, Role};
+use crate::delivery::email_queue::{Outcome, Prepared, Priority, Role};
 
 /// Bookings of a rescheduled event that one attempt notifies. Other entries of the queue wait meanwhile.
 const PAGE_BOOKINGS: u32 = 32;
@@ -66,35 +66,31 @@ pub(super) async fn prepare(app: App, json: String) -> (Prepared, Option<String>
     }
 }
 
-pub(super) fn queue_places(app: &App) -> impl Iterator<Item = Place> {
-    let shards = (0..app.inventory.shard_count()).map(|it| Place::Shard(ShardId(it)));
-    std::iter::once(Place::Local).chain(shards)
-}
-
 /// Runs one round of the queue's retries, with its clock `ahead`.
 #[doc(hidden)]
 pub async fn send_queued(app: &App, ahead: Duration) {
+    app.email_queue.import_folder(&app.inventory).await;
+
     let ahead_ms = ahead.as_secs() * 1_000;
     let write = |json| prepare(app.clone(), json).boxed();
-    for place in queue_places(app) {
+    for shard in (0..app.inventory.shard_count()).map(ShardId) {
         app.email_queue
-            .retry_due(&app.inventory, place, ahead_ms, &write, &CancellationToken::new())
+            .retry_due(&app.inventory, shard, ahead_ms, &write, &CancellationToken::new())
             .await;
     }
 }
 
-pub(super) async fn run_queue(app: App, place: Place, stop: CancellationToken) {
-    let role = || role_in(&app, place);
+pub(super) async fn run_queue(app: App, shard: ShardId, stop: CancellationToken) {
+    let role = || role_in(&app, shard);
     let write = |json| prepare(app.clone(), json).boxed();
-    app.email_queue.run(&app.inventory, place, &role, &write, &stop).await;
+    app.email_queue.run(&app.inventory, shard, &role, &write, &stop).await;
 }
 
 /// The server that sends the emails of a shard's feed also retries those in its queue.
-fn role_in(app: &App, place: Place) -> Role {
-    match place {
-        Place::Shard(shard) if !app.fleet.holds(Transport::Email.consumer(), shard) => {
-            Role::Standby { servers: app.fleet.size() }
-        }
-        Place::Shard(_) | Place::Local => Role::Main,
+fn role_in(app: &App, shard: ShardId) -> Role {
+    if app.fleet.holds(Transport::Email.consumer(), shard) {
+        Role::Main
+    } else {
+        Role::Standby { servers: app.fleet.size() }
     }
 }

@@ -12,7 +12,7 @@ use super::templates::Notification;
 use super::trigger::Trigger;
 use super::{Notifier, none_if_missing, unavailable};
 use crate::brand::language::order_language;
-use crate::delivery::email_queue::{Job, Outcome, Priority, Recheck};
+use crate::delivery::email_queue::{Job, Priority, Recheck};
 
 impl Notifier {
     /// Sends or queues a notice, unless that was done before.
@@ -44,24 +44,27 @@ impl Notifier {
         event: &Event,
     ) -> Result<(), Error> {
         let app = &self.app;
-        match Box::pin(notice.write(app, order, event)).await? {
-            Written::Email(email) => {
-                let job = notice.job(order, self.priority);
-                Box::pin(self.send_email(*email, job, notice.recheck(app))).await?;
-            }
-            Written::Nothing => {}
-            Written::OverBudget => {
-                self.lock_sent_keys().delayed += 1;
-                let job = notice.job(order, Priority::Delayed);
+        let mut written = Box::pin(notice.write(app, order, event)).await?;
 
-                // The feed or a mailing would wait for room in the queue, whereas a request can report the failure.
-                if self.follows_feed || self.priority != Priority::Personal {
-                    app.email_queue.add_or_drop(&app.inventory, job, Outcome::OverBudget).await;
-                } else {
-                    let delayed = app.email_queue.delay(&app.inventory, job).await;
-                    delayed.map_err(|problem| unavailable(problem.code().as_str()))?;
-                }
+        if matches!(written, Written::OverBudget) {
+            let job = notice.job(order, Priority::Delayed);
+            let Err(problem) = app.email_queue.delay(&app.inventory, job).await else {
+                self.lock_sent_keys().delayed += 1;
+                return Ok(());
+            };
+
+            // A request reports the failure, and a mailing waits in its lane. But all buyers' tickets would wait behind
+            // an email of the personal lane until midnight, so the budget gives way to that one.
+            if !self.follows_feed || self.priority != Priority::Personal {
+                return Err(unavailable(problem.code().as_str()));
             }
+            notice.is_admitted = true;
+            written = Box::pin(notice.write(app, order, event)).await?;
+        }
+
+        if let Written::Email(email) = written {
+            let job = notice.job(order, self.priority);
+            Box::pin(self.send_email(*email, job, notice.recheck(app))).await?;
         }
         Ok(())
     }

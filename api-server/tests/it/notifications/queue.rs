@@ -1,6 +1,5 @@
 //! Emails that wait: for the mail server, or for their organisation's budget.
 
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -9,6 +8,7 @@ use api_app::app::App;
 use api_app::delivery::email_queue::Priority;
 use api_app::notify;
 use api_app::tokens::Tokens;
+use api_app::tokens::cipher::Cipher;
 use api_base::email::{Email, Failure, Fault, Mailer};
 use ed25519_dalek::SigningKey;
 use futures_util::future::BoxFuture;
@@ -17,6 +17,7 @@ use rowlock_client::consume::Handle as _;
 use rowlock_client::email_queue::QueuedEmail;
 use rowlock_client::types::ShardId;
 use serde_json::json;
+use tokio_util::sync::CancellationToken;
 
 use crate::cluster::Cluster;
 use crate::harness::{IDENTITY, Server, TOKEN_SEED, cash, venue_with_floor};
@@ -41,13 +42,9 @@ impl Mailer for Refusing {
 }
 
 /// Starts a server whose emails are all deferred.
-async fn deferring(cluster: &Cluster, dir: Option<&Path>) -> Server {
-    let server = Server::of_cluster(cluster, |options| {
-        options.mailer = Arc::new(Refusing(Some(Fault::Deferred)));
-        options.email_queue_dir = dir.map(Path::to_owned);
-    });
-    server.app.email_queue.resume().await.unwrap();
-    server
+fn deferring(cluster: &Cluster) -> Server {
+    let mailer = Arc::new(Refusing(Some(Fault::Deferred)));
+    Server::of_cluster(cluster, |options| options.mailer = mailer)
 }
 
 /// Starts a server with a working mailer, and lets it send what is due within a day.
@@ -66,15 +63,10 @@ async fn queued(cluster: &Cluster) -> u64 {
     cluster.email_queue(ShardId(0), 0, 1).await.unwrap().value.counts.iter().sum()
 }
 
-fn files(dir: &Path) -> Vec<String> {
-    let paths = std::fs::read_dir(dir).unwrap().map(|it| it.unwrap().path());
-    paths.map(|it| String::from_utf8_lossy(&std::fs::read(it).unwrap()).into_owned()).collect()
-}
-
 #[tokio::test]
-async fn deferred_emails_all_arrive_after_their_server_is_deleted_with_its_disk() {
-    let (cluster, disk) = (Cluster::new(), tempfile::tempdir().unwrap());
-    let first = deferring(&cluster, Some(disk.path())).await;
+async fn deferred_emails_all_arrive_after_their_server_is_deleted() {
+    let cluster = Cluster::new();
+    let first = deferring(&cluster);
     let order = Order::new(&first).await;
     first.send_emails().await;
     http!(first, anyone POST "/auth/register" {"email": BEN, "password": "correct horse"} => 201);
@@ -82,7 +74,7 @@ async fn deferred_emails_all_arrive_after_their_server_is_deleted_with_its_disk(
     http!(first, "organiser" POST ("/events/{}/messages", order.event) {"subject": "North entrance", "text": "A"} => 200);
     http!(first, "organiser" POST ("{}/resend", order.path()) => 202);
     first.app.email_queue.until_finished().await;
-    drop((first, disk));
+    drop(first);
     for bytes in cluster.records().await.into_values() {
         check!(String::from_utf8_lossy(&bytes).into_owned() => lacks "https://shop.example");
     }
@@ -104,41 +96,57 @@ async fn email_whose_server_dies_during_the_attempt_is_sent_after_its_lease() {
 }
 
 #[tokio::test]
-async fn unencrypted_files_in_the_folder_are_encrypted_at_once_and_moved_when_the_cluster_takes_them()
- {
+async fn files_of_earlier_releases_stay_until_the_cluster_has_taken_their_emails() {
     let (cluster, disk) = (Cluster::new(), tempfile::tempdir().unwrap());
-    cluster.faults.commands_left.store(0, Ordering::SeqCst);
-    let old = json!({"email": {"dedupKey": "a", "to": ANN, "text": LINK}, "priority": "personal",
-        "queuedMs": api_base::time::now_ms()});
-    std::fs::write(disk.path().join("1-a.json"), old.to_string()).unwrap();
-    std::fs::write(disk.path().join("torn.json"), "{\"email\":").unwrap();
-    submit(&deferring(&cluster, Some(disk.path())).await, BEN).await;
-    check!(files(disk.path()).concat() => lacks ["secret", ANN, BEN]);
-    let restarted = deferring(&cluster, Some(disk.path())).await;
-    notify::send_queued(&restarted.app, DAY).await;
-    check!(restarted.metrics().await => has "rowlock_emails_queued 2");
+    let write = |name: &str, bytes: &[u8]| std::fs::write(disk.path().join(name), bytes).unwrap();
+    let now_ms = api_base::time::now_ms();
 
+    let plain = json!({"email": {"dedupKey": "a", "to": ANN, "text": LINK}, "priority": "personal", "queuedMs": now_ms});
+    write("1-a.json", plain.to_string().as_bytes());
+    write("torn.json", b"{\"email\":");
+    write("0000000000000003-0000000000000004.part", b"\0");
+
+    let content = json!({"email": {"email": {"dedupKey": "b", "to": BEN, "text": LINK}, "seller": null}});
+    let cipher = Cipher::new(&Tokens::new(&SigningKey::from_bytes(&TOKEN_SEED)), "email queue", &[]);
+    let encrypted = cipher.encrypt(content.to_string().into_bytes());
+    let file = [&[0][..], &now_ms.to_be_bytes(), &encrypted].concat();
+    write("0000000000000001-0000000000000002.queued", &file);
+
+    let folder = Some(disk.path().to_owned());
+    let server = Server::of_cluster(&cluster, |options| options.email_queue_dir = folder);
+    let files = || std::fs::read_dir(disk.path()).unwrap().count();
+
+    cluster.faults.commands_left.store(0, Ordering::SeqCst);
+    notify::send_queued(&server.app, Duration::ZERO).await;
+    assert_eq!(files(), 2);
+    check!(server.metrics().await => has "rowlock_emails_queued 2");
+
+    // The server's own loops import the folder when they start.
     cluster.faults.commands_left.store(u64::MAX, Ordering::SeqCst);
-    notify::send_queued(&restarted.app, Duration::ZERO).await;
-    assert!(files(disk.path()).is_empty());
-    check!(restarted.metrics().await => has ["rowlock_emails_queued 0", "rowlock_shared_emails_queued 2"]);
-    check!(successor(&cluster).await.emails().concat() => has [ANN, BEN, LINK]);
+    let _loops = notify::start(&server.app, &[], &CancellationToken::new());
+    check!(server.until_emails(2).await.concat() => has [ANN, BEN, LINK]);
+    server.until_metrics("rowlock_emails_queued 0").await;
+    assert_eq!(files(), 0);
 }
 
 #[tokio::test]
-async fn email_waits_at_its_server_while_the_cluster_does_not_take_it() {
-    let disk = tempfile::tempdir().unwrap();
-    let server = deferring(&Cluster::new(), Some(disk.path())).await;
-    server.cluster.faults.down.store(true, Ordering::SeqCst);
-    submit(&server, ANN).await;
-    server.cluster.faults.down.store(false, Ordering::SeqCst);
-    notify::send_queued(&server.app, Duration::ZERO).await;
-    assert_eq!(successor(&server.cluster).await.emails().len(), 1);
+async fn deferred_ticket_stays_in_the_feed_while_the_cluster_does_not_queue_it() {
+    let server = deferring(&Cluster::new());
+    Order::new(&server).await;
+    let changes = server.cluster.changes(0).await;
+    let mut notifier = notify::Notifier::new(server.app.clone(), notify::Transport::Email);
+
+    server.cluster.faults.commands_left.store(0, Ordering::SeqCst);
+    notifier.changes(ShardId(0), &changes).await.unwrap_err();
+
+    server.cluster.faults.commands_left.store(u64::MAX, Ordering::SeqCst);
+    notifier.changes(ShardId(0), &changes).await.unwrap();
+    check!(successor(&server.cluster).await.emails().concat() => has "Subject: Your tickets");
 }
 
 #[tokio::test]
 async fn queued_email_survives_a_rotation_of_the_key_and_a_server_that_lacks_it() {
-    let first = deferring(&Cluster::new(), None).await;
+    let first = deferring(&Cluster::new());
     submit(&first, ANN).await;
     let inbox = first.sibling();
     let [old, new] = [TOKEN_SEED, [9; 32]].map(|seed| SigningKey::from_bytes(&seed));
@@ -158,7 +166,7 @@ async fn queued_email_survives_a_rotation_of_the_key_and_a_server_that_lacks_it(
 
 #[tokio::test]
 async fn restore_sends_queued_emails_unless_the_backup_is_old() {
-    let server = deferring(&Cluster::new(), None).await;
+    let server = deferring(&Cluster::new());
     submit(&server, ANN).await;
     assert_eq!(successor(&server.cluster.restored().await).await.emails().len(), 1);
     let late = Server::of_cluster(&server.cluster.restored().await, |_| {});
@@ -167,16 +175,12 @@ async fn restore_sends_queued_emails_unless_the_backup_is_old() {
 }
 
 #[tokio::test]
-async fn deleted_account_loses_its_emails_in_the_cluster_and_in_the_folder() {
-    let disk = tempfile::tempdir().unwrap();
-    let server = deferring(&Cluster::new(), Some(disk.path())).await;
+async fn deleted_account_loses_its_queued_emails() {
+    let server = deferring(&Cluster::new());
     let made = http!(server, anyone POST "/auth/register" {"email": BEN, "password": "correct horse"} => 201);
-
-    server.cluster.faults.commands_left.store(0, Ordering::SeqCst);
     submit(&server, ANN).await;
     submit(&server, BEN).await;
-    server.cluster.faults.commands_left.store(u64::MAX, Ordering::SeqCst);
-    assert_eq!((queued(&server.cluster).await, files(disk.path()).len()), (1, 2));
+    assert_eq!(queued(&server.cluster).await, 3);
 
     http!(server, token_in(made) DELETE "/users/me" {"password": "correct horse"} => 204);
     notify::send_queued(&server.app, Duration::ZERO).await;
@@ -185,7 +189,7 @@ async fn deleted_account_loses_its_emails_in_the_cluster_and_in_the_folder() {
 
 #[tokio::test]
 async fn deferred_ticket_that_was_made_void_is_not_sent() {
-    let server = deferring(&Cluster::new(), None).await;
+    let server = deferring(&Cluster::new());
     let order = Order::new(&server).await;
     check!(order.send(0, BEN).await => success);
     server.send_emails().await;
@@ -197,7 +201,7 @@ async fn deferred_ticket_that_was_made_void_is_not_sent() {
 #[tokio::test]
 async fn deferred_email_to_a_friend_outlasts_any_of_their_tickets() {
     for taken_back in [0, 1] {
-        let server = deferring(&Cluster::new(), None).await;
+        let server = deferring(&Cluster::new());
         let order = Order::new(&server).await;
         for place in [0, 1] {
             check!(order.send(place, BEN).await => success);
@@ -214,7 +218,7 @@ async fn deferred_email_to_a_friend_outlasts_any_of_their_tickets() {
 
 #[tokio::test]
 async fn deferred_email_of_a_move_is_sent_although_the_new_tickets_have_ended() {
-    let server = deferring(&Cluster::new(), None).await;
+    let server = deferring(&Cluster::new());
     let new = moves::carry(&server, &Order::new(&server).await.paid, &[0, 1], json!({})).await;
     server.send_emails().await;
 
@@ -228,7 +232,7 @@ async fn deferred_email_of_a_move_is_sent_although_the_new_tickets_have_ended() 
 
 #[tokio::test]
 async fn email_that_is_too_large_for_the_queue_keeps_its_text() {
-    let server = deferring(&Cluster::new(), None).await;
+    let server = deferring(&Cluster::new());
     let (to, text, html) = (ANN.to_owned(), LINK.to_owned(), Some("x".repeat(1 << 20)));
     let email = Email { to, text, html, ..Email::default() };
     server.app.email_queue.submit(&server.app.inventory, email, Priority::Personal).await.unwrap();
@@ -339,7 +343,7 @@ async fn new_date_for_many_imported_orders_is_spread_over_days_and_reaches_each_
 
 async fn fill_three_quarters(server: &Server) {
     let mut filler = QueuedEmail::default();
-    filler.content = vec![0; 1 << 19];
+    (filler.content, filler.due_ms) = (vec![0; 1 << 19], u64::MAX);
     for id in 0..96 {
         filler.id = id;
         server.cluster.queue_email(&filler, u64::MAX).await.unwrap();
@@ -348,7 +352,7 @@ async fn fill_three_quarters(server: &Server) {
 
 #[tokio::test]
 async fn messages_are_refused_before_they_fill_the_queue() {
-    let server = deferring(&Cluster::new(), None).await;
+    let server = deferring(&Cluster::new());
     fill_three_quarters(&server).await;
     server
         .app
@@ -362,7 +366,7 @@ async fn messages_are_refused_before_they_fill_the_queue() {
 
 #[tokio::test]
 async fn deleted_guest_loses_the_queued_emails_of_their_order_and_no_others() {
-    let server = deferring(&Cluster::new(), None).await;
+    let server = deferring(&Cluster::new());
     let order = Order::new(&server).await;
     check!(order.send(0, BEN).await => success);
     server.send_emails().await;
@@ -376,22 +380,50 @@ async fn deleted_guest_loses_the_queued_emails_of_their_order_and_no_others() {
 
 #[tokio::test]
 async fn organiser_sees_that_emails_are_delayed_or_dropped() {
-    for is_full in [false, true] {
-        let server = Server::with(|options| options.email_limits.seller_emails = 1);
-        let (event, other) = (server.event().await, server.event().await);
-        let seats = server.seats(&event).await;
-        notified(&server, async || sell_at_desk(&server, &event, &seats[0], ANN).await).await;
-        http!(server, "organiser" GET "/events/{event}" => 200, lacks "emailsD");
-        if is_full {
-            fill_three_quarters(&server).await;
-        }
-        notified(&server, async || sell_at_desk(&server, &event, &seats[1], BEN).await).await;
-        if !is_full {
-            http!(server, "organiser" GET "/events/{event}" => has "emailsDelayedUntil", lacks "emailsDroppedAt");
-            notify::send_queued(&server.app, 31 * DAY).await;
-        }
-        http!(server.sibling(), "organiser" GET "/events/{event}" => has "emailsDroppedAt");
-        http!(server, "organiser" GET "/events/{other}" => 200, lacks "emailsD");
-        http!(server, "alice" GET "/events/{event}" => 200, lacks "emailsD");
+    let server = Server::with(|options| options.email_limits.seller_emails = 1);
+    let (event, other) = (server.event().await, server.event().await);
+    let seats = server.seats(&event).await;
+    notified(&server, async || sell_at_desk(&server, &event, &seats[0], ANN).await).await;
+    http!(server, "organiser" GET "/events/{event}" => 200, lacks "emailsD");
+
+    notified(&server, async || sell_at_desk(&server, &event, &seats[1], BEN).await).await;
+    http!(server, "organiser" GET "/events/{event}" => has "emailsDelayedUntil", lacks "emailsDroppedAt");
+
+    // No server has tried the email for weeks, as after the restore of an old backup.
+    notify::send_queued(&server.app, 31 * DAY).await;
+    http!(server.sibling(), "organiser" GET "/events/{event}" => has "emailsDroppedAt");
+    http!(server, "organiser" GET "/events/{other}" => 200, lacks "emailsD");
+    http!(server, "alice" GET "/events/{event}" => 200, lacks "emailsD");
+}
+
+#[tokio::test]
+async fn ticket_over_the_budget_is_sent_if_the_queue_has_no_room_for_it() {
+    let server = Server::with(|options| options.email_limits.seller_emails = 0);
+    let event = server.event().await;
+    let seats = server.seats(&event).await;
+    fill_three_quarters(&server).await;
+
+    notified(&server, async || sell_at_desk(&server, &event, &seats[0], BEN).await).await;
+
+    assert_eq!(emails_to(&server, BEN).len(), 1);
+    http!(server, "organiser" GET "/events/{event}" => 200, lacks "emailsD");
+}
+
+#[tokio::test]
+async fn anonymous_requests_have_a_share_of_the_queue_and_take_no_more() {
+    let server = deferring(&Cluster::new());
+    let reset = async || http!(server, anyone POST "/auth/password-reset" {"email": ANN});
+    fill_three_quarters(&server).await;
+    check!(reset().await => 202);
+    server.app.email_queue.until_finished().await;
+
+    let mut lookup = QueuedEmail::default();
+    (lookup.recipient, lookup.priority, lookup.due_ms) = (1, Priority::Anonymous as u8, u64::MAX);
+    for id in 0..4_096 {
+        lookup.id = id;
+        server.cluster.queue_email(&lookup, u64::MAX).await.unwrap();
     }
+
+    check!(reset().await => 503 "unavailable");
+    submit(&server, ANN).await;
 }

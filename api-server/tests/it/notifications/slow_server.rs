@@ -120,7 +120,6 @@ async fn slow_email_stays_in_the_feed_if_the_cluster_does_not_queue_it() {
         until("Ann's email", async || post.to_ann.load(SeqCst) == 1).await;
         for _ in 0..10 {
             pass(Duration::from_secs(5)).await;
-            assert_eq!(server.app.email_queue.unshared(), 0);
         }
         post.answers_ann.cancel();
     };

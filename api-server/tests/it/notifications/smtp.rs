@@ -1,10 +1,8 @@
 //! Email by SMTP, against a mail server on loopback that has the usual troubles.
 
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use api_app::delivery::email_queue::Priority;
 use api_app::notify::{self, Transport};
 use api_base::email::smtp::Smtp;
 use api_base::email::{Email, Fault, Mailer};
@@ -13,7 +11,6 @@ use rowlock_client::types::ShardId;
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
-use crate::cluster::Cluster;
 use crate::harness::{Server, TIMEOUT, until};
 
 const QUOTA: &str = "550 5.4.5 Daily user sending quota exceeded";
@@ -222,35 +219,4 @@ async fn recipients_that_always_fail_hold_up_no_other_email() {
     post.until_arrived("ann@example.org", "Your tickets").await;
     // The deferred and the blocked recipient have left the feed, and are still retried.
     server.until_metrics("rowlock_shared_emails_queued 2").await;
-}
-
-#[tokio::test]
-async fn email_in_the_folder_is_sent_after_a_restart_while_the_cluster_takes_none() {
-    let cluster = Cluster::new();
-    cluster.faults.commands_left.store(0, Ordering::SeqCst);
-    let dir = tempfile::tempdir().unwrap();
-    let start = async |smtp: Smtp| {
-        let server = Server::of_cluster(&cluster, |options| {
-            options.mailer = Arc::new(smtp);
-            options.email_queue_dir = Some(dir.path().join("queue"));
-        });
-        server.app.email_queue.resume().await.unwrap();
-        server
-    };
-    let (down, smtp) = Post::start().await;
-    down.set(Some(("", "421 busy")));
-    let first = start(smtp).await;
-    first
-        .app
-        .email_queue
-        .submit(&first.app.inventory, message("ann@example.org"), Priority::Personal)
-        .await
-        .unwrap();
-    std::fs::write(dir.path().join("queue/torn.json"), "{\"email\":").unwrap();
-    let (post, smtp) = Post::start().await;
-    let second = start(smtp).await;
-    notify::send_queued(&second.app, Duration::ZERO).await;
-    post.until_arrived("ann@example.org", "=?utf-8?").await;
-    second.until_metrics("rowlock_emails_queued 0").await;
-    assert_eq!(std::fs::read_dir(dir.path().join("queue")).unwrap().count(), 0);
 }

@@ -85,7 +85,6 @@ async fn ticket_without_a_connection_goes_to_the_queue_or_else_stays_in_the_feed
         if has_room {
             assert_eq!(queued(&cluster).await, 1);
         }
-        assert_eq!(server.app.email_queue.unshared(), 0);
         assert_eq!(Box::pin(sent_by_successor(&cluster)).await, 1);
     }
 }

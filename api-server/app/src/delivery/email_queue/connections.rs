@@ -45,7 +45,7 @@ impl State {
     const fn line(&mut self, priority: Priority) -> &mut Line {
         match priority {
             Priority::Personal => &mut self.personal,
-            Priority::Bulk | Priority::Delayed => &mut self.bulk,
+            Priority::Bulk | Priority::Delayed | Priority::Anonymous => &mut self.bulk,
         }
     }
 
@@ -134,7 +134,7 @@ impl Connections {
                 state.line(priority).sending += 1;
                 state.personal_turns = match priority {
                     Priority::Personal => state.personal_turns.saturating_add(1),
-                    Priority::Bulk | Priority::Delayed => 0,
+                    Priority::Bulk | Priority::Delayed | Priority::Anonymous => 0,
                 };
                 return Some((
                     grant,

@@ -18,6 +18,8 @@ pub enum Priority {
     Bulk = 1,
     /// An email that its organisation's budget did not allow at once.
     Delayed = 2,
+    /// An address that anybody has entered, until it is looked up. Only stored from cluster version 5 on.
+    Anonymous = 3,
 }
 
 /// `copies` counts the attempts in which the mail server got the whole email, and did not confirm it.
@@ -105,7 +107,7 @@ impl Job {
         Self {
             recipient: recipient.key(),
             id: rand::random(),
-            priority: Priority::Personal,
+            priority: Priority::Anonymous,
             content,
         }
     }

@@ -21,26 +21,24 @@
 //! - This server stops: it begins no further dialogue, and waits for the open ones as long as it may (`until_finished`).
 //!   Emails without a connection go to the cluster's queue, and are due at once. They can't simply stay in the feed,
 //!   since later ones may have been sent.
-//! - The cluster does not take an email during a stop: one from the feed stays there. A later request's email is sent
-//!   after all, and one that was waiting already stays in this server's own queue.
+//! - The cluster does not take an email, on a low disk, in an outage or because the queue is full: one from the feed stays
+//!   there. Any other is sent if the mail server accepts it, and otherwise `submit` fails.
 //! - Two servers want the same email: the cluster leases it to one. That is rare, since only one server polls a shard
 //!   often (`retries::Role`).
 //! - The reply that accepts an email is lost, or its removal fails: the repeat has the same Message-ID.
-//! - The cluster does not take an email, on a low disk or in an outage: this server keeps it in its
-//!   folder, retries it, and hands it over as soon as it can. It is deleted here only after that. Without a folder, or if
-//!   the file can't be written, `submit` fails.
+//! - An earlier release has left emails in this server's folder: `folder` moves them to the cluster.
 //! - The token key is rotated: an email under an older key is encrypted again at its next attempt. A server that lacks
 //!   the key leaves the email to the others.
 //! - An old backup is restored: emails that were due more than five days ago are dropped, not sent.
 //! - An account, a buyer or a friend is deleted: their emails are erased.
-//! - An email waits for its budget, or is dropped while it does: its organiser sees that in the [`Backlog`].
+//! - An email waits for its budget, for as long as that takes: its organiser sees that in the [`Backlog`].
 //! - The queue grows: further emails are kept as text alone, so that more fit.
-//! - The queue is full: new emails are refused. Organisers can't fill it, or take all connections.
+//! - Organisers or anonymous callers flood the queue: each has a share of it. Organisers can't take all connections.
 
 mod backlog;
 pub mod connections;
+mod folder;
 mod job;
-mod local;
 mod outcome;
 mod retries;
 mod sender;
@@ -56,9 +54,10 @@ use api_base::time;
 use futures_util::FutureExt as _;
 use rowlock_client::email_queue::QueuedEmail;
 use rowlock_client::transport::requests::Attempt;
-use rowlock_client::types::OrganisationId;
+use rowlock_client::types::{EventId, OrganisationId};
 use rowlock_client::{Client, Error};
-use rowlock_facts::attributes::keys::email_backlog::{DELAYED, DROPPED};
+use rowlock_facts::attributes::keys::email_backlog::DELAYED;
+use rowlock_facts::attributes::names::EmailBacklog;
 use rowlock_proto::ErrorCode;
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::{Instant, timeout_at};
@@ -72,8 +71,7 @@ use self::retries::LEASE_MS;
 pub(crate) use self::retries::{Prepared, Role};
 pub(crate) use self::sender::Recheck;
 use self::sender::{AtStop, Progress, Sender};
-pub(crate) use self::store::Place;
-use self::store::{Fallback, Store};
+use self::store::Store;
 use super::email_budget::EmailBudget;
 use crate::telemetry::metrics::EmailMetrics;
 use crate::tokens::Tokens;
@@ -92,6 +90,8 @@ const SUBMIT_TIME_MAX: Duration = Duration::from_secs(2);
 pub struct EmailQueue {
     sender: Arc<Sender>,
     store: Store,
+    /// The folder in which an earlier release may have left emails.
+    folder: Option<PathBuf>,
     budget: Arc<EmailBudget>,
     metrics: EmailMetrics,
     personal_retries: Semaphore,
@@ -114,12 +114,13 @@ impl EmailQueue {
         mailer: Arc<dyn Mailer>,
         budget: Arc<EmailBudget>,
         metrics: EmailMetrics,
-        directory: Option<PathBuf>,
+        folder: Option<PathBuf>,
     ) -> Self {
         let connections = mailer.concurrency();
         Self {
             sender: Arc::new(Sender::new(mailer, metrics.clone())),
-            store: Store::new(tokens, directory, metrics.clone()),
+            store: Store::new(tokens, metrics.clone()),
+            folder,
             budget,
             metrics,
             personal_retries: Semaphore::new(RETRIES_MAX),
@@ -130,16 +131,6 @@ impl EmailQueue {
             added: Notify::new(),
             open_work: watch::Sender::new(()),
         }
-    }
-
-    /// Takes over the emails that an earlier run left in the folder. Call it before any email is sent.
-    pub async fn resume(&self) -> std::io::Result<()> {
-        self.store.resume().await
-    }
-
-    /// Moves the emails that only this server has to the cluster, as far as it takes them.
-    pub async fn hand_over(&self, inventory: &Client) {
-        self.store.hand_over(inventory).await;
     }
 
     /// Leaves all emails whose dialogue has not begun to other servers.
@@ -157,11 +148,6 @@ impl EmailQueue {
         self.open_work.closed().await;
     }
 
-    /// Returns the number of emails that only this server has.
-    pub fn unshared(&self) -> i64 {
-        self.metrics.queued()
-    }
-
     #[doc(hidden)]
     pub fn connections(&self) -> &Arc<Connections> {
         &self.sender.connections
@@ -173,7 +159,7 @@ impl EmailQueue {
         inventory: &Client,
         recipient: Recipient,
     ) -> Result<(), Error> {
-        Box::pin(self.store.erase(inventory, recipient.key())).await
+        Box::pin(inventory.erase_emails(recipient.key())).await.map(drop)
     }
 
     /// Sends an email, or else queues it. Fails if it can't be stored.
@@ -215,7 +201,12 @@ impl EmailQueue {
 
     /// Queues a job until its seller's budget allows it. Fails if it can't be stored.
     pub(crate) async fn delay(&self, inventory: &Client, job: Job) -> Result<(), Problem> {
-        self.add(inventory, job, Outcome::OverBudget, Fallback::Disk).await
+        self.add(inventory, job, Outcome::OverBudget).await
+    }
+
+    /// Shows an event's organiser that emails which are kept outside the queue wait for the budget.
+    pub(crate) async fn report_delay(inventory: &Client, event: EventId) {
+        backlog::record(inventory, Some(EmailBacklog::of(event.0)), DELAYED).await;
     }
 
     async fn is_within_budget(
@@ -249,11 +240,15 @@ impl EmailQueue {
 
         let deadline = Instant::now() + SUBMIT_TIME_MAX;
         let permits = if job.priority == Priority::Bulk { &self.messages } else { &self.personal };
-        if self.sender.is_failing() {
-            return self.add(inventory, job, Outcome::Continued, Fallback::Disk).await;
+
+        // The mail server may be back, so an email that the cluster does not take gets an attempt after all.
+        if self.sender.is_failing()
+            && self.add(inventory, job.clone(), Outcome::Continued).await.is_ok()
+        {
+            return Ok(());
         }
         let Ok(permit) = timeout_at(deadline, Arc::clone(permits).acquire_owned()).await else {
-            return self.add(inventory, job, Outcome::Continued, Fallback::Disk).await;
+            return self.add(inventory, job, Outcome::Continued).await;
         };
 
         let (sender, priority) = (Arc::clone(&self.sender), job.priority);
@@ -269,18 +264,21 @@ impl EmailQueue {
         };
         let mut attempt = tokio::spawn(attempt.boxed()).map(|it| it.unwrap_or(Outcome::Outage));
         if let Ok(outcome) = timeout_at(deadline, &mut attempt).await {
-            return self.add(inventory, job, outcome, Fallback::Disk).await;
+            return self.add(inventory, job, outcome).await;
         }
 
-        let entry =
-            self.add_leased(inventory, job, Fallback::Disk).await.ok_or_else(not_stored_problem)?;
-        self.finish_in_background(inventory, entry, attempt.boxed(), None);
-        Ok(())
+        if let Some(entry) = self.add_leased(inventory, job.clone()).await {
+            self.finish_in_background(inventory, entry, attempt.boxed(), None);
+            return Ok(());
+        }
+
+        // The attempt goes on. A failure now would make the caller send a second copy beside it.
+        let outcome = self.sender.stop.run_until_cancelled(attempt).await;
+        self.add(inventory, job, outcome.ok_or_else(not_stored_problem)?).await
     }
 
     /// Sends an email that a change in the feed has caused, or queues `job` in its place. Fails if the mail server seems
-    /// to be down, or if this server stops and the cluster does not take `job`. The feed must then
-    /// deliver the change again.
+    /// to be down, or if the cluster does not take `job`. The feed must then deliver the change again.
     pub(crate) async fn send_from_feed(
         self: &Arc<Self>,
         inventory: &Client,
@@ -299,8 +297,7 @@ impl EmailQueue {
         let sent = match progress {
             Progress::Ended(sent) => sent,
             Progress::Waiting(rest) => {
-                if let Some(entry) = self.add_leased(inventory, job.clone(), Fallback::Refuse).await
-                {
+                if let Some(entry) = self.add_leased(inventory, job.clone()).await {
                     let rest = rest.map(|sent| Outcome::of(&sent, 0)).boxed();
                     self.finish_in_background(inventory, entry, rest, None);
                     return Ok(());
@@ -312,29 +309,20 @@ impl EmailQueue {
 
         let outcome = Outcome::of(&sent, 0);
         let Err(unsent) = sent else { return Ok(()) };
-        if outcome != Outcome::Outage {
-            self.add_or_drop(inventory, job, outcome).await;
-            return Ok(());
-        }
 
-        let is_queued =
-            unsent.fails_alone && self.add(inventory, job, outcome, Fallback::Local).await.is_ok();
+        let needs_queue = outcome != Outcome::Outage || unsent.fails_alone;
+        let is_queued = needs_queue && self.add(inventory, job, outcome).await.is_ok();
         if is_queued { Ok(()) } else { Err(unsent.failure) }
     }
 
     /// Queues a job in the cluster, where it is due at once. Returns false if it may not be stored.
     async fn leave_to_others(&self, inventory: &Client, job: Job) -> bool {
-        Box::pin(self.store.add(inventory, job, time::now_ms(), Fallback::Refuse)).await.is_some()
+        Box::pin(self.store.add(inventory, job, time::now_ms())).await.is_some()
     }
 
     /// Stores a job whose attempt is under way. `None`: it was not stored.
-    async fn add_leased(
-        &self,
-        inventory: &Client,
-        job: Job,
-        fallback: Fallback,
-    ) -> Option<QueuedEmail> {
-        Box::pin(self.store.add(inventory, job, time::now_ms() + LEASE_MS, fallback)).await
+    async fn add_leased(&self, inventory: &Client, job: Job) -> Option<QueuedEmail> {
+        Box::pin(self.store.add(inventory, job, time::now_ms() + LEASE_MS)).await
     }
 
     /// Queues a job that is due at once. Fails if it can't be stored.
@@ -342,41 +330,22 @@ impl EmailQueue {
         if inventory.attempt().is_some_and(Attempt::is_replay) {
             return Ok(());
         }
-        self.add(inventory, job, Outcome::Continued, Fallback::Disk).await
+        self.add(inventory, job, Outcome::Continued).await
     }
 
-    /// Queues a job that may wait for days. Without room it is dropped, since everybody else would wait for it.
-    pub(crate) async fn add_or_drop(&self, inventory: &Client, job: Job, outcome: Outcome) {
-        if self.add(inventory, job, outcome, Fallback::Local).await.is_err() {
-            self.give_up("the queue is full");
-        }
-    }
-
-    /// Queues a job for the attempt that follows `outcome`. Fails if it can't be stored.
-    async fn add(
-        &self,
-        inventory: &Client,
-        mut job: Job,
-        outcome: Outcome,
-        fallback: Fallback,
-    ) -> Result<(), Problem> {
+    /// Queues a job for the attempt that follows `outcome`, if there is to be one. Fails if it can't be stored.
+    async fn add(&self, inventory: &Client, mut job: Job, outcome: Outcome) -> Result<(), Problem> {
+        let now_ms = time::now_ms();
+        let Some(due_ms) = outcome.next_ms(now_ms, now_ms) else { return Ok(()) };
         if let Some(copies) = outcome.copies() {
             job.content.set_copies(copies);
         }
 
-        let now_ms = time::now_ms();
-        if let Some(due_ms) = outcome.next_ms(now_ms, now_ms) {
-            let holder = backlog::holder_of(&job.content);
-            if Box::pin(self.store.add(inventory, job, due_ms, fallback)).await.is_none() {
-                // After an outage, the feed delivers the email's change again.
-                if outcome != Outcome::Outage {
-                    backlog::record(inventory, holder, DROPPED).await;
-                }
-                return Err(not_stored_problem());
-            }
-            if outcome == Outcome::OverBudget {
-                backlog::record(inventory, holder, DELAYED).await;
-            }
+        let holder = backlog::holder_of(&job.content);
+        Box::pin(self.store.add(inventory, job, due_ms)).await.ok_or_else(not_stored_problem)?;
+
+        if outcome == Outcome::OverBudget {
+            backlog::record(inventory, holder, DELAYED).await;
         }
         if outcome == Outcome::Continued {
             self.added.notify_waiters();

@@ -13,7 +13,6 @@ const DEFERRED_PAUSE_MS_MAX: u64 = 10 * 60_000;
 pub(super) const DEFERRED_MS_MAX: u64 = 5 * DAY_MS;
 /// An email that is over its budget is tried at midnight, and a few times before, in case the limit was raised.
 const DELAYED_PAUSE_MS_MIN: u64 = 60_000;
-const DELAYED_MS_MAX: u64 = 30 * DAY_MS;
 /// The pause after each unconfirmed copy. There are few repeats, since every copy may have arrived. The last one is
 /// late, in case none has and the mail server is being repaired.
 const UNCONFIRMED_PAUSES_MS: [u64; 4] = [1_000, 30_000, 2 * 60_000, 2 * 60 * 60_000];
@@ -65,10 +64,10 @@ impl Outcome {
                 (age_ms / 4).clamp(PAUSE_MS_MIN, DEFERRED_PAUSE_MS_MAX)
             }
             // The second allows for the difference to the cluster's clock.
-            Self::OverBudget if age_ms < DELAYED_MS_MAX => {
+            Self::OverBudget => {
                 age_ms.max(DELAYED_PAUSE_MS_MIN).min(DAY_MS - now_ms % DAY_MS + 1_000)
             }
-            Self::Done | Self::Deferred | Self::Unreadable | Self::OverBudget => return None,
+            Self::Done | Self::Deferred | Self::Unreadable => return None,
         };
         Some(now_ms + pause_ms)
     }

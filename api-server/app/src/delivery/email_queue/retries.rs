@@ -10,7 +10,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, join, join_all};
 use rowlock_client::Client;
 use rowlock_client::email_queue::QueuedEmail;
-use rowlock_client::types::OrganisationId;
+use rowlock_client::types::{OrganisationId, ShardId};
 use rowlock_facts::attributes::keys::email_backlog::{DELAYED, DROPPED};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
@@ -18,8 +18,7 @@ use tokio_util::sync::CancellationToken;
 use super::job::{Content, Job, Priority};
 use super::outcome::{DEFERRED_MS_MAX, Outcome, PAUSE_MS_MIN};
 use super::sender::{AtStop, Progress, Recheck};
-use super::store::{Fallback, Place};
-use super::{EmailQueue, backlog, not_stored_problem};
+use super::{EmailQueue, backlog, not_stored_problem, store};
 
 pub(super) const LEASE_MS: u64 = 60_000;
 const RENEWAL_INTERVAL: Duration = Duration::from_millis(LEASE_MS / 3);
@@ -28,7 +27,7 @@ const POLL: Duration = Duration::from_secs(3);
 /// Limit of the mean time between two polls by one standby. Each poll also updates the server's metrics.
 const STANDBY_POLL_MAX: Duration = Duration::from_secs(5 * 60);
 
-/// A server's part in retrying the emails of one place.
+/// A server's part in retrying the emails of one shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
     /// The server polls often, and works through a backlog.
@@ -72,7 +71,7 @@ impl EmailQueue {
         job: Job,
         write: impl Fn(String) -> BoxFuture<'static, (Prepared, Option<String>)> + Send + Sync + 'static,
     ) -> Result<(), Problem> {
-        let stored = Box::pin(self.store.add(inventory, job, time::now_ms(), Fallback::Disk)).await;
+        let stored = Box::pin(self.store.add(inventory, job, time::now_ms())).await;
         let entry = stored.ok_or_else(not_stored_problem)?;
 
         // The entry is due, so the retries of any server send it if this one is busy or stops.
@@ -90,11 +89,11 @@ impl EmailQueue {
         Ok(())
     }
 
-    /// Retries the emails of one place until `stop`.
+    /// Retries the emails of one shard until `stop`.
     pub(crate) async fn run(
         self: &Arc<Self>,
         inventory: &Client,
-        place: Place,
+        shard: ShardId,
         current_role: &(dyn Fn() -> Role + Sync),
         write: WriteNotice<'_>,
         stop: &CancellationToken,
@@ -108,7 +107,7 @@ impl EmailQueue {
             let role = current_role();
 
             if polled.is_none_or(|at| at.elapsed() >= role.pause().mul_f64(jitter)) {
-                let has_retried = self.retry_due(inventory, place, 0, write, stop).await;
+                let has_retried = self.retry_due(inventory, shard, 0, write, stop).await;
                 polled = Some(Instant::now());
                 if has_retried && role == Role::Main {
                     continue;
@@ -122,13 +121,13 @@ impl EmailQueue {
     pub(crate) async fn retry_due(
         self: &Arc<Self>,
         inventory: &Client,
-        place: Place,
+        shard: ShardId,
         ahead_ms: u64,
         write: WriteNotice<'_>,
         stop: &CancellationToken,
     ) -> bool {
         let due = stop
-            .run_until_cancelled(self.store.due(inventory, place, time::now_ms() + ahead_ms))
+            .run_until_cancelled(self.store.due(inventory, shard, time::now_ms() + ahead_ms))
             .await;
         let retry = |entry: QueuedEmail| async move {
             let permits =
@@ -181,8 +180,7 @@ impl EmailQueue {
         };
 
         if is_outdated || outcome == Outcome::OverBudget {
-            let waits = outcome.next_ms(entry.queued_ms, time::now_ms()).is_some();
-            backlog::record(inventory, holder, if waits { DELAYED } else { DROPPED }).await;
+            backlog::record(inventory, holder, if is_outdated { DROPPED } else { DELAYED }).await;
         }
         self.finish(inventory, entry, outcome, changed).await;
         if outcome == Outcome::Outage {
@@ -283,7 +281,7 @@ impl EmailQueue {
             } else if outcome != Outcome::Done {
                 self.give_up("it has waited too long");
             }
-            self.store.remove(inventory, &entry).await;
+            store::remove(inventory, &entry).await;
             return;
         };
 
