@@ -6,13 +6,14 @@
 
 use api_base::problem::Problem;
 use api_base::time;
-use rowlock_client::accounts::{Account, ApiKey};
+use rowlock_client::accounts::{Account, ApiKey, SecretHash};
 use rowlock_client::organisations::OrganisationOrder;
 use rowlock_client::types::{EventId, OrganisationId, Position, UserId};
-use rowlock_client::{Answered, Error, Principal, subject};
+use rowlock_client::{Answered, Principal, subject};
 use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::organisation::KEYS_WITHOUT_PASSWORD;
 use rowlock_proto::ErrorCode;
+use serde::{Deserialize, Serialize};
 
 use crate::access::{self, Permission, find};
 use crate::accounts;
@@ -21,10 +22,11 @@ use crate::app::{App, Call};
 use crate::auth::emails::{self, Change};
 use crate::auth::secrets::{ApiKeyToken, OrganisationKeyToken, hash};
 use crate::auth::sessions;
-use crate::identity::caller::Caller;
+use crate::identity::caller::{Caller, session_ended_problem};
 use crate::identity::scopes::Scope;
 use crate::limits::rate_limit::{KeyQuota, Quota};
-use crate::organisations::{self, ManagedOrganisation};
+use crate::operations::{self, Origin, Run, ShortChange, Subject};
+use crate::organisations::{self, ManagedOrganisation, Mandate};
 use crate::tokens::Role;
 
 /// Most keys of a user or an organisation; the core has the same limit.
@@ -198,7 +200,7 @@ impl KeyRing {
 
     pub async fn revoke(&self, call: &Call, id: &str) -> Result<Position, Problem> {
         let (id, _) = self.find(id)?;
-        let at = self.store(call, id, None).await?;
+        let at = self.remove(call, id).await?;
         key_quotas::forget(call, self.owner, id, self.principal).await;
         Ok(at)
     }
@@ -225,29 +227,121 @@ impl KeyRing {
         self.keys.iter().any(|(known, _)| *known == id)
     }
 
-    /// Removes an expired door link if the limit of keys is reached. A season needs more links than the limit allows,
+    /// Returns an expired door link if the limit of keys is reached. A season needs more links than the limit allows,
     /// so a new key takes its place.
-    async fn make_room(&self, call: &Call, new: u128) -> Result<(), Problem> {
+    fn to_replace(&self, new: u128) -> Option<u128> {
         let past = 1..=time::now(self.at).ms();
         let is_expired = |key: &ApiKey| event_of(key).is_some() && past.contains(&key.until_ms);
-        if self.keys.len() >= KEYS_MAX
-            && !self.has(new)
-            && let Some((old, _)) = self.keys.iter().find(|(_, key)| is_expired(key))
+
+        let expired = self.keys.iter().find(|(_, key)| is_expired(key)).map(|(id, _)| *id);
+        expired.filter(|_| self.keys.len() >= KEYS_MAX && !self.has(new))
+    }
+
+    async fn remove(&self, call: &Call, id: u128) -> Result<Position, Problem> {
+        let Call { app, request, .. } = call;
+        match self.owner {
+            Owner::User(user) => Ok(app.inventory.set_api_key(user, id, None).await?.at),
+            Owner::Organisation(owner) => {
+                let order = OrganisationOrder::SetApiKey(id, None);
+                organisations::change(app, owner, order, self.principal, request.step_key()).await
+            }
+        }
+    }
+}
+
+/// Stores a new key, and alerts its owners.
+#[derive(Deserialize, Serialize)]
+pub(crate) struct CreateApiKey {
+    owner: NewKeyOwner,
+    id: u128,
+    #[serde(with = "StoredKey")]
+    grant: ApiKey,
+    /// The expired door link whose place it takes.
+    replaced: Option<u128>,
+}
+
+#[derive(Clone, Copy, Deserialize, Serialize)]
+enum NewKeyOwner {
+    /// `session` is that of the user's token, which is checked if it `can_end`.
+    User { user: u128, session: Option<u128>, can_end: bool },
+    Organisation(Mandate),
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(remote = "ApiKey")]
+struct StoredKey {
+    secret: SecretHash,
+    name: String,
+    role: String,
+    scopes: Vec<String>,
+    until_ms: u64,
+}
+
+impl CreateApiKey {
+    async fn store(&self, run: &Run, id: u128, key: Option<ApiKey>) -> Result<(), Problem> {
+        let stored = match self.owner {
+            NewKeyOwner::User { user, .. } => {
+                let stored = run.app.inventory.set_api_key(UserId(user), id, key).await;
+                stored.map(drop).map_err(Problem::from)
+            }
+            NewKeyOwner::Organisation(mandate) => {
+                mandate.change(run, OrganisationOrder::SetApiKey(id, key)).await.map(drop)
+            }
+        };
+        stored.map_err(|problem| {
+            let is_reused = problem.code() == ErrorCode::IdempotencyKeyReused;
+            if is_reused { Problem::key_reused() } else { problem }
+        })
+    }
+}
+
+impl ShortChange for CreateApiKey {
+    const NAME: &'static str = "create-api-key";
+
+    fn record(&self) -> Subject {
+        match self.owner {
+            NewKeyOwner::User { user, .. } => UserId(user).into(),
+            NewKeyOwner::Organisation(mandate) => mandate.id().into(),
+        }
+    }
+
+    fn desk(&self) -> Option<OrganisationId> {
+        let NewKeyOwner::Organisation(mandate) = self.owner else { return None };
+        Some(mandate.id())
+    }
+
+    fn input(&self) -> u64 {
+        let ApiKey { secret, name, role, scopes, until_ms } = &self.grant;
+        operations::fingerprint(&(secret, name, role, scopes, until_ms))
+    }
+
+    async fn change(&self, run: &Run) -> Result<(), Problem> {
+        if let Some(expired) = self.replaced {
+            self.store(run, expired, None).await?;
+        }
+        self.store(run, self.id, Some(self.grant.clone())).await?;
+
+        // The session is checked after the key is stored. If the password is reset concurrently, either this check fails
+        // or the reset revokes the stored key.
+        if let NewKeyOwner::User { user, session, can_end: true } = self.owner
+            && !run.app.sessions.read(&run.app.inventory, UserId(user), session).await?
         {
-            self.store(call, *old, None).await?;
+            self.store(run, self.id, None).await?;
+            return Err(session_ended_problem());
         }
         Ok(())
     }
 
-    async fn store(&self, call: &Call, id: u128, key: Option<ApiKey>) -> Result<Position, Problem> {
-        let Call { app, request, .. } = call;
-        match self.owner {
-            Owner::User(user) => Ok(app.inventory.set_api_key(user, id, key).await?.at),
-            Owner::Organisation(owner) => {
-                let order = OrganisationOrder::SetApiKey(id, key);
-                organisations::change(app, owner, order, self.principal, request.step_key()).await
-            }
-        }
+    async fn announce(&self, Run { app, key, by, .. }: &Run) -> Result<(), Problem> {
+        let NewKeyOwner::Organisation(mandate) = self.owner else {
+            let alert = emails::send_change_alert(app, *by, Change::ApiKeyCreated);
+            return emails::with_stable_ids(*key, alert).await;
+        };
+
+        let organisation = find::organisation(app, mandate.id()).await?.value;
+        let event = event_of(&self.grant);
+        let alert = emails::send_key_created(app, &organisation, *by, &self.grant, event);
+        emails::with_stable_ids(*key, alert).await
     }
 }
 
@@ -267,27 +361,16 @@ pub async fn create(
     }
     check_door_link(app, caller, &grant, None).await?;
     let id = request.id();
-    KeyRing::of_user(app, caller.user).await?.make_room(call, id).await?;
+    let replaced = KeyRing::of_user(app, caller.user).await?.to_replace(id);
+
     // A retry of the request gets the same secret, which only our servers can derive.
     let secret = app.tokens.derive_secret("api key", &[&caller.user.to_bytes(), &request.seed()]);
     let grant = ApiKey { secret: hash(&secret), role: requested.as_str().to_owned(), ..grant };
-    let stored = app.inventory.set_api_key(caller.user, id, Some(grant.clone())).await;
-    stored.map_err(|error| match error {
-        Error::Refused(refusal) if refusal.code == ErrorCode::IdempotencyKeyReused => {
-            Problem::key_reused()
-        }
-        error => error.into(),
-    })?;
-    // The session is checked after the key is stored. If the password is reset concurrently, either this check fails
-    // or the reset revokes the stored key.
-    if let Err(problem) = sessions::require_active(app, caller).await {
-        if problem.code() == ErrorCode::SessionEnded {
-            app.inventory.set_api_key(caller.user, id, None).await?;
-        }
-        return Err(problem);
-    }
-    let alerted = emails::send_change_alert(app, caller.user, Change::ApiKeyCreated).await;
-    alerted.map_err(Problem::after_side_effect)?;
+
+    let can_end = sessions::can_end(caller);
+    let owner = NewKeyOwner::User { user: caller.user.0, session: caller.session, can_end };
+    let goal = CreateApiKey { owner, id, grant: grant.clone(), replaced };
+    operations::perform(app, Origin::of(call), goal).await?;
     Ok((Key { id, grant, quota: None }, ApiKeyToken { user: caller.user, key: id, secret }.text()))
 }
 
@@ -304,27 +387,21 @@ pub async fn create_for_organisation(
     let organisation = found.organisation.id;
     let keys = KeyRing::of_organisation(found);
     // The repeat of a request creates nothing, and may come when the sign-in is no longer recent.
-    let is_repeat = keys.has(id);
-    if !is_repeat {
+    if !keys.has(id) {
         check_door_link(app, caller, &grant, Some(organisation)).await?;
         if password.is_some() || requires_password(app, organisation).await? {
             accounts::reauthenticate(app, caller, password).await?;
         }
     }
-    keys.make_room(call, id).await?;
+
     let parts: [&[u8]; 2] = [&organisation.to_bytes(), &request.seed()];
     let secret = app.tokens.derive_secret("organisation key", &parts);
     let grant = ApiKey { secret: hash(&secret), ..grant };
-    let stored = keys.store(call, id, Some(grant.clone())).await;
 
-    // After an unknown outcome the key may exist. An earlier attempt may also have stored it, and failed at the alert.
-    let may_exist = stored.as_ref().err().is_none_or(|it| it.code() == ErrorCode::UnknownOutcome);
-    if may_exist && (!is_repeat || app.is_resumed()) {
-        let event = event_of(&grant);
-        let alert = emails::send_key_created(app, &found.organisation, caller.user, &grant, event);
-        Box::pin(alert).await.map_err(Problem::after_side_effect)?;
-    }
-    stored?;
+    let owner = NewKeyOwner::Organisation(found.mandate());
+    let goal = CreateApiKey { owner, id, grant: grant.clone(), replaced: keys.to_replace(id) };
+    operations::perform(app, Origin::of(call), goal).await?;
+
     let token = OrganisationKeyToken { organisation, key: id, secret }.text();
     Ok((Key { id, grant, quota: None }, token))
 }

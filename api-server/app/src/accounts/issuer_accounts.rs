@@ -7,7 +7,8 @@
 //! - Somebody registers here with another person's address, and waits for them: the account must have verified it too.
 //! - Somebody gets a new account for an unverified address, and its owner takes it over by a password reset: such a
 //!   link ends when a password is set.
-//! - The server dies halfway, or two first sign-ins race: the link is written first, and the next try finishes the rest.
+//! - The server dies halfway: the link, the account and its email are one operation.
+//! - Two first sign-ins race: the link is written first, and only if it is unchanged.
 //! - The issuer gives an address to somebody else: the account's owner is told of each link, and can remove it.
 
 use api_base::problem::Problem;
@@ -19,7 +20,9 @@ use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::identity_link::{UNVERIFIED, USER};
 use rowlock_facts::attributes::names::IdentityLink;
 use rowlock_proto::ErrorCode;
+use serde::{Deserialize, Serialize};
 
+use super::registration::StoredUser;
 use crate::access::find;
 use crate::app::App;
 use crate::auth::emails::{self, Change};
@@ -27,6 +30,7 @@ use crate::auth::identities::{self, Identity};
 use crate::auth::person::{check_email, check_name};
 use crate::auth::secrets::hash;
 use crate::auth::sessions::{self, Session};
+use crate::operations::{self, Origin, Run, ShortChange, Subject};
 use crate::request::Request;
 use crate::tokens::code_flow::{CodeFlow, SignInAttempt};
 use crate::tokens::oidc::{ExternalUser, Profile};
@@ -100,24 +104,18 @@ async fn account_of(
         let detail = "the sign-in service did not share an email address; allow it to, or register with a password";
         return Err(Problem::invalid(detail));
     };
-    let link_to = |id: UserId, passwords| {
-        let patch = Patch::default().only_if_unchanged(USER, &link).set(USER, id);
-        let patch = patch.set_flag(UNVERIFIED, !is_verified);
+    let linked_user = link.get(USER)?.map(|id| id.0);
+    let link_to = |id: UserId, passwords, new_user: Option<User>| {
         let (issuer, subject) = subject
             .split_once('#')
             .map(|(issuer, own)| (issuer.to_owned(), own.to_owned()))
             .unzip();
         let (email, linked_ms) = (Some(email.clone()), Some(time::now_ms()));
-        let entry = Identity {
-            id: identity,
-            issuer,
-            subject,
-            email,
-            linked_ms,
-            passwords,
-            is_removed: false,
-        };
-        Box::pin(identities::link(app, request, id, entry, patch))
+        let entry = Identity { issuer, subject, email, linked_ms, passwords, ..Identity::default() };
+
+        let new_user = new_user.map(NewUser);
+        let goal = LinkIdentity { user: id.0, identity, entry, linked_user, is_verified, new_user };
+        Box::pin(operations::perform(app, Origin { key: request.step_key(), by: id }, goal))
     };
     if let Some(found) = find::optional(app.inventory.user_by_email(&email).await)? {
         let entry = found.value;
@@ -129,22 +127,79 @@ async fn account_of(
         if signed_in != Some(entry.id) && identities::was_removed(app, entry.id, identity).await? {
             return Err(removed_problem());
         }
-        // The alert goes first: after a failure the link may exist, and the next sign-in would tell nobody.
-        emails::send_change_alert(app, entry.id, Change::IdentityLinked).await?;
-        link_to(entry.id, account.passwords).await?;
+        link_to(entry.id, account.passwords, None).await?;
         return Ok((entry, account.passwords));
     }
     let id = unfinished.filter(|id| id.slot() == key::email_slot(&email));
     let id = id.unwrap_or_else(|| key::user_id_for_email(&email));
-    link_to(id, 0).await?;
-    app.inventory.register_user(id, new_user(email, profile), id, request.step_key()).await?;
-    let entry = app.inventory.user(id).await?.value;
-    if is_verified {
-        mark_verified(app, id).await?;
-    } else {
-        emails::send_verification(app, &entry).await?;
+    link_to(id, 0, Some(new_user(email.clone(), profile))).await?;
+    Ok((app.inventory.user(id).await?.value, 0))
+}
+
+/// Joins an issuer's user to an account, or to a new one.
+#[derive(Deserialize, Serialize)]
+pub(crate) struct LinkIdentity {
+    user: u128,
+    identity: u128,
+    entry: Identity,
+    /// The user that the link had when it was read.
+    linked_user: Option<u128>,
+    /// True if the issuer has verified the address.
+    is_verified: bool,
+    new_user: Option<NewUser>,
+}
+
+#[derive(Deserialize, Serialize)]
+struct NewUser(#[serde(with = "StoredUser")] User);
+
+impl ShortChange for LinkIdentity {
+    const NAME: &'static str = "link-identity";
+
+    fn record(&self) -> Subject {
+        UserId(self.user).into()
     }
-    Ok((entry, 0))
+
+    async fn change(&self, run: &Run) -> Result<(), Problem> {
+        let (app, request, user) = (&run.app, &run.request, UserId(self.user));
+
+        // The user may have unlinked the identity or reset the password since, which a late runner must not undo.
+        if run.is_resumed {
+            let passwords = app.inventory.account(user).await?.value.passwords;
+            if passwords != self.entry.passwords
+                || identities::was_removed(app, user, self.identity).await?
+            {
+                return Err(removed_problem());
+            }
+        }
+
+        // The alert goes first: before the upgrade is finalised, a sign-in that finds the link would tell nobody.
+        if self.new_user.is_none() {
+            let alert = emails::send_change_alert(app, user, Change::IdentityLinked);
+            emails::with_stable_ids(run.key, alert).await?;
+        }
+
+        let was_linked = run.is_resumed && identities::is_linked(app, user, self.identity).await?;
+        let expected = if was_linked { Some(user) } else { self.linked_user.map(UserId) };
+        let patch = Patch::default().only_if(USER, expected).set(USER, user);
+        let patch = patch.set_flag(UNVERIFIED, !self.is_verified);
+        let entry = Identity { id: self.identity, ..self.entry.clone() };
+        Box::pin(identities::link(app, request, user, entry, patch)).await?;
+
+        if let Some(NewUser(new)) = &self.new_user {
+            app.inventory.register_user(user, new.clone(), user, request.step_key()).await?;
+            if self.is_verified {
+                mark_verified(app, user).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn announce(&self, run: &Run) -> Result<(), Problem> {
+        if self.new_user.is_none() || self.is_verified {
+            return Ok(());
+        }
+        emails::send_verification(run, UserId(self.user)).await
+    }
 }
 
 /// Returns a user without a password: no password has an empty hash.

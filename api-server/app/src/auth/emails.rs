@@ -10,29 +10,35 @@ use api_domain::owner::buyer_email;
 use futures_util::FutureExt as _;
 use http::Uri;
 use rowlock_client::Error;
-use rowlock_client::accounts::{ApiKey, LinkPurpose, PasswordProof};
+use rowlock_client::accounts::{ApiKey, LinkPurpose};
 use rowlock_client::organisations::{MemberRole, Organisation};
 use rowlock_client::types::{
     Booking, BookingId, BookingState, Event, EventId, OrganisationId, UserEntry, UserId,
 };
-use rowlock_proto::ErrorCode;
+use rowlock_proto::{ErrorCode, RequestKey};
+use serde::{Deserialize, Serialize};
 
 use super::secrets::{EmailToken, hash};
-use super::{identities, orders, sessions};
+use super::{orders, sessions};
 use crate::access::{find, sold_by};
 use crate::app::{App, Call};
 use crate::brand::{email_body, language};
 use crate::delivery::email_budget::seller_of;
 use crate::delivery::email_queue::{Priority, Recipient};
 use crate::identity::caller::Caller;
-use crate::identity::passwords;
 use crate::limits::rate_limit::{self, Policy};
-use crate::request::Request;
+use crate::operations::{self, Origin, Run, ShortChange, Subject};
+use crate::request::digest;
 
 const RESET_MS: u64 = 60 * 60 * 1_000;
 const VERIFY_MS: u64 = 3 * 24 * 60 * 60 * 1_000;
 /// Limit of booking links in one email, newest first.
 const LINKS_MAX: usize = 20;
+
+tokio::task_local! {
+    /// The key of the change whose emails are being written.
+    static CHANGE_KEY: RequestKey;
+}
 
 /// Sends an email for resetting a forgotten password, if there is such an account. Its duration reveals that, so requests
 /// go through `notify::lookups`.
@@ -40,22 +46,57 @@ pub(crate) async fn send_reset(app: &App, email: &str, next: &str) -> Result<(),
     let Some(user) = find::optional(app.inventory.user_by_email(email).await)? else {
         return Ok(());
     };
-    send_link(app, &user.value, LinkPurpose::Reset, next).await
+    send_link(app, &user.value, (LinkPurpose::Reset, rand::random()), next).await
 }
 
-/// Sends the user an email with a link that verifies their address.
-pub(crate) async fn send_verification(app: &App, user: &UserEntry) -> Result<(), Problem> {
-    let user = user.clone();
-    deliver(app, move |app| async move { send_link(&app, &user, LinkPurpose::Verify, "/").await })
-        .await
+/// Sends the user an email with a link that verifies their address. All runners of an operation send the same link, so
+/// a second copy leaves the first valid.
+pub(crate) async fn send_verification(run: &Run, user: UserId) -> Result<(), Problem> {
+    let parts: [&[u8]; 2] = [&user.to_bytes(), &run.request.seed()];
+    let secret = run.app.tokens.derive_secret("verification link", &parts);
+
+    let job = move |app: App| async move {
+        let Some(found) = find::optional(app.inventory.user(user).await)? else { return Ok(()) };
+        send_link(&app, &found.value, (LinkPurpose::Verify, secret), "/").await
+    };
+    with_stable_ids(run.key, deliver(&run.app, job)).await
 }
 
-/// Like `send_verification`, but at the user's own request: rate-limited, and a refusal is returned.
-pub async fn resend_verification(Call { app, caller, .. }: &Call) -> Result<(), Problem> {
-    let user = app.inventory.user(caller.user).await?.value;
+/// Like `send_verification`, but at the user's own request, and rate-limited.
+pub async fn resend_verification(call: &Call) -> Result<(), Problem> {
+    let app = &call.app;
+    let user = app.inventory.user(call.caller.user).await?.value;
     require_mailer(app)?;
     rate_limit::check_account(&app.limiter, Policy::MailAccount, &user.user.email).await?;
-    send_link(app, &user, LinkPurpose::Verify, "/").await
+    operations::perform(app, Origin::of(call), SendConfirmation { user: user.id.0 }).await
+}
+
+/// Replaces the link that verifies an address, and sends the new one.
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct SendConfirmation {
+    user: u128,
+}
+
+impl ShortChange for SendConfirmation {
+    const NAME: &'static str = "send-confirmation";
+    const ANNOUNCES: bool = false;
+
+    fn record(&self) -> Subject {
+        UserId(self.user).into()
+    }
+
+    async fn change(&self, run: &Run) -> Result<(), Problem> {
+        send_verification(run, UserId(self.user)).await
+    }
+}
+
+/// Derives the Message-IDs of the emails that `sending` writes in this module from `key`. A repeat then has the same
+/// ones, so mail programs drop its copies.
+pub(crate) fn with_stable_ids<F: Future>(
+    key: RequestKey,
+    sending: F,
+) -> impl Future<Output = F::Output> {
+    CHANGE_KEY.scope(key, Box::pin(sending))
 }
 
 pub fn require_mailer(app: &App) -> Result<(), Problem> {
@@ -67,7 +108,7 @@ pub fn require_mailer(app: &App) -> Result<(), Problem> {
 
 /// Runs a job that writes the emails of a change. Returns once the mail server has accepted them, or they are stored.
 ///
-/// It fails only with a server error, after which the caller repeats the request. A job that is refused, as by a rate limit,
+/// It fails only with a server error, after which an operation or the caller tries again. A job that is refused, as by a rate limit,
 /// counts as a dropped email, since its refusal would claim that the change was not made.
 pub(crate) async fn deliver<F>(app: &App, job: impl FnOnce(App) -> F) -> Result<(), Problem>
 where
@@ -93,10 +134,10 @@ where
 async fn send_link(
     app: &App,
     user: &UserEntry,
-    purpose: LinkPurpose,
+    (purpose, secret): (LinkPurpose, [u8; 32]),
     next: &str,
 ) -> Result<(), Problem> {
-    let token = EmailToken { user: user.id, secret: rand::random() };
+    let token = EmailToken { user: user.id, secret };
     let ttl_ms = match purpose {
         LinkPurpose::Verify => VERIFY_MS,
         LinkPurpose::Reset => RESET_MS,
@@ -187,7 +228,13 @@ pub(crate) async fn send_change_alert(
             what,
             base
         );
-        send_email(&app, user.email, t!("Your account has changed"), text).await
+        let sent = send_email(&app, user.email.clone(), t!("Your account has changed"), text).await;
+
+        // Otherwise the retries of this alert would use up the limit, and it would be dropped.
+        if sent.is_err() {
+            rate_limit::refund(&app.limiter, Policy::ChangeAccount, &user.email);
+        }
+        sent
     };
     deliver(app, job).await
 }
@@ -266,7 +313,7 @@ pub(crate) async fn send_address_change(
             if has_other_dates {
                 text += &format!("\n{}\n", t!("This applies to all dates of your order."));
             }
-            let email = Email { to, subject: subject.to_owned(), text, ..Email::default() };
+            let email = plain_email(to, subject, text);
             email_body::with_html(email, &brand, &app.public_url)
         });
         app.email_queue.submit_for(&app.inventory, by_staff.then(|| seller_of(&event)), email).await
@@ -328,7 +375,7 @@ pub(crate) async fn send_recalled(
                 }
             }
 
-            let email = Email { to, subject, text, ..Email::default() };
+            let email = plain_email(to, &subject, text);
             email_body::with_html(email, &brand, &app.public_url)
         });
         app.email_queue.submit_for(&app.inventory, Some(seller_of(event)), email).await
@@ -523,7 +570,10 @@ pub(crate) async fn send_invitation(
         base,
         token
     );
-    send_email_for(app, Some(seller), email, t!("An invitation"), text).await
+    let job = move |app: App| async move {
+        send_email_for(&app, Some(seller), email, t!("An invitation"), text).await
+    };
+    deliver(app, job).await
 }
 
 async fn send_email(app: &App, to: String, subject: &str, text: String) -> Result<(), Problem> {
@@ -544,11 +594,21 @@ async fn send_email_for(
 }
 
 async fn write_email(app: &App, to: String, subject: &str, text: String) -> Email {
-    let email = Email { to, subject: subject.to_owned(), text, ..Email::default() };
-    email_body::with_html(email, &app.brand(None).await, &app.public_url)
+    email_body::with_html(plain_email(to, subject, text), &app.brand(None).await, &app.public_url)
 }
 
-fn invalid_link_problem() -> Problem {
+/// Returns an email without HTML. Within [`with_stable_ids`], its Message-ID follows from its content.
+fn plain_email(to: String, subject: &str, text: String) -> Email {
+    let dedup_key = CHANGE_KEY.try_with(|key| {
+        let hash = digest(&[&key.to_string(), &to, subject, &text]);
+        format!("notice-{}", hex::encode(&hash[..16]))
+    });
+
+    let (dedup_key, subject) = (dedup_key.ok(), subject.to_owned());
+    Email { dedup_key, to, subject, text, ..Email::default() }
+}
+
+pub(super) fn invalid_link_problem() -> Problem {
     Problem::new(
         ErrorCode::LinkUnknown,
         "the link was used already, has expired, or was replaced by a newer one",
@@ -587,23 +647,4 @@ pub async fn verify(app: &App, token: &str) -> Result<(), Problem> {
     let token = EmailToken::parse(token.trim()).ok_or_else(invalid_link_problem)?;
     let verified = app.inventory.verify_email(token.user, hash(&token.secret)).await;
     find::optional(verified)?.map(drop).ok_or_else(invalid_link_problem)
-}
-
-/// Sets a new password with the token from a reset email. The cluster also revokes the account's sessions, API keys
-/// and phone number, since somebody else may have registered or stolen the account. Its identities end too.
-pub async fn reset(
-    app: &App,
-    token: &str,
-    password: String,
-    request: &Request,
-) -> Result<(), Problem> {
-    passwords::check(&password)?;
-    let token = EmailToken::parse(token.trim()).ok_or_else(invalid_link_problem)?;
-    let password_hash = app.passwords.hash(password, request.salt(&token.user.to_bytes())).await?;
-    let proof = PasswordProof::Link(hash(&token.secret));
-    let changed = app.inventory.set_password(token.user, password_hash, proof).await;
-    find::optional(changed)?.ok_or_else(invalid_link_problem)?;
-    let unlinked = Box::pin(identities::end_after_reset(app, request, token.user)).await;
-    app.sessions.invalidate(token.user);
-    unlinked.map_err(|error| Problem::from(error).after_side_effect())
 }

@@ -18,11 +18,13 @@ use rowlock_facts::attributes::keys::identity_list::IDENTITIES;
 use rowlock_facts::attributes::names::{IdentityLink, IdentityList};
 pub use rowlock_facts::attributes::values::Identity;
 use rowlock_proto::ErrorCode;
+use serde::{Deserialize, Serialize};
 
 use crate::app::{App, Call};
+use crate::operations::{self, Origin, Run, ShortChange, Subject};
 use crate::request::Request;
 
-async fn entries(app: &App, user: UserId) -> Result<Vec<Identity>, Error> {
+pub(super) async fn entries(app: &App, user: UserId) -> Result<Vec<Identity>, Error> {
     let listed = app.fresh_attributes(IdentityList::of(user)).await?;
     Ok(listed
         .entries(IDENTITIES)?
@@ -89,7 +91,8 @@ async fn unlink(app: &App, request: &Request, user: UserId, id: u128) -> Result<
 }
 
 /// Removes an identity of the caller, and ends their other sessions, any of which it may have started.
-pub async fn remove(Call { app, caller, request }: &Call, id: &str) -> Result<(), Problem> {
+pub async fn remove(call: &Call, id: &str) -> Result<(), Problem> {
+    let Call { app, caller, .. } = call;
     let user = caller.user;
     let Ok(id) = u128::from_str_radix(id, 16) else { return Ok(()) };
     if entries(app, user).await?.iter().all(|it| it.id != id) {
@@ -100,18 +103,41 @@ pub async fn remove(Call { app, caller, request }: &Call, id: &str) -> Result<()
         let detail = "this is the only way to sign in to your account; set a password first";
         return Err(Problem::new(ErrorCode::NotAllowed, detail));
     }
-    set_entry(app, request, user, id, Some(&Identity { is_removed: true, ..Identity::default() }))
-        .await?;
-    let finish = async {
-        unlink(app, request, user, id).await?;
-        let sessions = app.inventory.account(user).await?.value.sessions;
-        for other in sessions.iter().filter(|it| Some(it.session) != caller.session) {
-            app.inventory.end_sessions(user, Some(other.session)).await?;
+
+    let goal = UnlinkIdentity { user: user.0, identity: id, kept_session: caller.session };
+    operations::perform(app, Origin::of(call), goal).await
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct UnlinkIdentity {
+    user: u128,
+    identity: u128,
+    /// The id of the session that has asked for it.
+    kept_session: Option<u128>,
+}
+
+impl ShortChange for UnlinkIdentity {
+    const NAME: &'static str = "unlink-identity";
+    const ANNOUNCES: bool = false;
+
+    fn record(&self) -> Subject {
+        UserId(self.user).into()
+    }
+
+    async fn change(&self, Run { app, request, .. }: &Run) -> Result<(), Problem> {
+        let user = UserId(self.user);
+        let removed = Identity { is_removed: true, ..Identity::default() };
+        set_entry(app, request, user, self.identity, Some(&removed)).await?;
+        unlink(app, request, user, self.identity).await?;
+
+        for other in app.inventory.account(user).await?.value.sessions {
+            if Some(other.session) != self.kept_session {
+                app.inventory.end_sessions(user, Some(other.session)).await?;
+            }
         }
         app.sessions.invalidate(user);
-        Ok::<_, Error>(())
-    };
-    Box::pin(finish).await.map_err(|error| Problem::from(error).after_side_effect())
+        Ok(())
+    }
 }
 
 /// Ends the identities of an account whose password was reset. One that still has its address can join it again.
@@ -121,9 +147,18 @@ pub(super) async fn end_after_reset(
     user: UserId,
 ) -> Result<(), Error> {
     let passwords = app.inventory.account(user).await?.value.passwords;
-    for entry in list(app, user).await?.iter().filter(|it| it.passwords < passwords) {
+    let mut ended = entries(app, user).await?;
+    ended.retain(|entry| !entry.is_removed && entry.passwords < passwords);
+    if ended.is_empty() {
+        return Ok(());
+    }
+
+    // An identity may have signed in since the reset. It stays listed until that session is gone, so a repeat finds it.
+    for entry in &ended {
         unlink(app, request, user, entry.id).await?;
-        app.inventory.end_sessions(user, None).await?;
+    }
+    app.inventory.end_sessions(user, None).await?;
+    for entry in &ended {
         set_entry(app, request, user, entry.id, None).await?;
     }
     Ok(())

@@ -3,6 +3,7 @@
 pub mod emails;
 pub mod identities;
 pub mod orders;
+pub mod password_reset;
 pub mod person;
 pub mod phones;
 pub mod secrets;

@@ -14,11 +14,13 @@ use api_base::sms::{self, Sms, to_e164};
 use api_base::time;
 use rowlock_client::types::{UserId, UserPatch};
 use rowlock_proto::ErrorCode;
+use serde::{Deserialize, Serialize};
 
 use super::emails::{self, Change};
 use super::person::{check_name, check_phone};
 use crate::app::{App, Call};
 use crate::limits::rate_limit::{self, Policy};
+use crate::operations::{self, Origin, Run, ShortChange, Subject};
 
 const MINUTE_MS: u64 = 60_000;
 /// Lifetime of a code.
@@ -109,23 +111,84 @@ pub async fn update_user(
         let number = sms_number(patch.phone.as_deref().unwrap_or(&user.user.phone))?;
         check_code(app, user.id, &number, given).await?;
     }
-    // SMS is disabled before the number changes, so that no message ever goes to an unverified number. This is done
-    // even if SMS was off, since another request may have enabled it meanwhile.
-    if number_changed {
-        app.inventory.set_texts(user.id, false).await?;
-        // The alert goes first: once the number has changed, the repeat of a failed request would tell nobody.
-        emails::send_change_alert(app, user.id, Change::PhoneChanged).await?;
+
+    // A change of names is one command.
+    if patch.phone.is_none() && wants_sms.is_none() {
+        app.inventory.update_user(user.id, patch, user.id, request.step_key()).await?;
+        return Ok(());
     }
-    app.inventory.update_user(user.id, patch, user.id, request.step_key()).await?;
-    if number_changed || wants_sms == Some(false) {
-        app.inventory.set_texts(user.id, false).await?;
+
+    let sms = match after {
+        Some(number) if switch_on => SmsSetting::OnFor(number),
+        _ if number_changed || wants_sms == Some(false) => SmsSetting::Off,
+        _ => SmsSetting::Unchanged,
+    };
+    let UserPatch { first_name, last_name, phone, .. } = patch;
+    let goal = UpdateProfile { user: user.id.0, first_name, last_name, phone, number_changed, sms };
+    operations::perform(app, Origin::of(call), goal).await
+}
+
+#[derive(Deserialize, Serialize)]
+pub(crate) struct UpdateProfile {
+    user: u128,
+    first_name: Option<String>,
+    last_name: Option<String>,
+    phone: Option<String>,
+    number_changed: bool,
+    sms: SmsSetting,
+}
+
+#[derive(Deserialize, Serialize)]
+enum SmsSetting {
+    Unchanged,
+    Off,
+    /// The user has given the code of this number.
+    OnFor(String),
+}
+
+impl ShortChange for UpdateProfile {
+    const NAME: &'static str = "update-profile";
+    const ANNOUNCES: bool = false;
+
+    fn record(&self) -> Subject {
+        UserId(self.user).into()
     }
-    if switch_on {
-        app.inventory.set_texts(user.id, true).await?;
-        let now = app.inventory.user(user.id).await?.value;
-        if to_e164(&now.user.phone) != after {
-            app.inventory.set_texts(user.id, false).await?;
+
+    async fn change(&self, Run { app, key, request, .. }: &Run) -> Result<(), Problem> {
+        let user = UserId(self.user);
+
+        // SMS is disabled before the number changes, so that no message ever goes to an unverified number. This is done
+        // even if SMS was off, since another request may have enabled it meanwhile.
+        if self.number_changed {
+            app.inventory.set_texts(user, false).await?;
+
+            // The alert goes first: before the upgrade is finalised, a repeat after the change would tell nobody.
+            let alert = emails::send_change_alert(app, user, Change::PhoneChanged);
+            emails::with_stable_ids(*key, alert).await?;
         }
+
+        let patch = UserPatch {
+            first_name: self.first_name.clone(),
+            last_name: self.last_name.clone(),
+            phone: self.phone.clone(),
+            password_hash: None,
+        };
+        app.inventory.update_user(user, patch, user, request.step_key()).await?;
+
+        // The journal would take a second switch to off for a repeat of the first, and skip it.
+        let unrecorded = app.without_record_unless_replay();
+        let stays_on = match &self.sms {
+            SmsSetting::Unchanged => true,
+            SmsSetting::Off => false,
+            SmsSetting::OnFor(number) => {
+                app.inventory.set_texts(user, true).await?;
+                let now = app.inventory.user(user).await?.value;
+                to_e164(&now.user.phone).as_ref() == Some(number)
+            }
+        };
+        if !stays_on {
+            unrecorded.inventory.set_texts(user, false).await?;
+        }
+        Ok(())
     }
-    Ok(())
 }

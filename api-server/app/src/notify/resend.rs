@@ -3,8 +3,10 @@
 use api_base::problem::Problem;
 use api_domain::owner::{Contact, Owner, StoredOrder};
 use rowlock_client::Error;
-use rowlock_client::types::{BookingId, BookingState};
+use rowlock_client::types::{BookingId, BookingState, EventId, OrganisationId};
 use rowlock_proto::ErrorCode;
+use rowlock_proto::shard::hash64;
+use serde::{Deserialize, Serialize};
 
 use super::trigger::Trigger;
 use super::{NOBODY, Notifier, none_if_missing};
@@ -12,6 +14,7 @@ use crate::access::sold_by;
 use crate::app::App;
 use crate::auth::emails;
 use crate::delivery::email_budget::BookingEmail;
+use crate::operations::{self, Origin, Run, ShortChange, Subject};
 use crate::seasons::holds::is_open_renewal;
 
 async fn email_now(app: &App, booking: BookingId, trigger: Trigger) -> Result<(), Error> {
@@ -28,8 +31,9 @@ pub async fn send_approved_tickets(app: &App, booking: BookingId) -> Result<(), 
 
 /// Sends an order's tickets again, or says why that is impossible. If `by_staff` is true, it counts against the seller's
 /// budget.
-pub async fn send_tickets_again(
+pub(crate) async fn send_tickets_again(
     app: &App,
+    origin: Origin,
     order: &StoredOrder,
     by_staff: bool,
 ) -> Result<(), Problem> {
@@ -54,16 +58,48 @@ pub async fn send_tickets_again(
             }
         }
     }
-    if by_staff {
-        let event = app.cached_event(order.event).await?;
-        app.email_budget
-            .spend_on_booking(&app.inventory, &event, order.id, BookingEmail::Resent)
-            .await?;
+
+    let organisation = app.cached_event(order.event).await?.spec.organisation.map(|id| id.0);
+    let goal = ResendTickets { booking: order.id.0, event: order.event.0, organisation, by_staff };
+    operations::perform(app, origin, goal).await
+}
+
+/// Charges the budget for tickets that are sent again, and sends them.
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct ResendTickets {
+    booking: u128,
+    event: u128,
+    organisation: Option<u128>,
+    by_staff: bool,
+}
+
+impl ShortChange for ResendTickets {
+    const NAME: &'static str = "resend-tickets";
+
+    fn record(&self) -> Subject {
+        BookingId(self.booking).into()
     }
 
-    let (booking, trigger) = (order.id, Trigger::Resent { nonce: rand::random() });
-    let job = move |app: App| async move {
-        email_now(&app, booking, trigger).await.map_err(Problem::from)
-    };
-    emails::deliver(app, job).await
+    fn desk(&self) -> Option<OrganisationId> {
+        self.organisation.map(OrganisationId)
+    }
+
+    async fn change(&self, Run { app, key, .. }: &Run) -> Result<(), Problem> {
+        if !self.by_staff {
+            return Ok(());
+        }
+
+        let event = app.cached_event(EventId(self.event)).await?;
+        let (booking, kind) = (BookingId(self.booking), BookingEmail::Resent(*key));
+        app.email_budget.spend_on_booking(&app.inventory, &event, booking, kind).await
+    }
+
+    async fn announce(&self, run: &Run) -> Result<(), Problem> {
+        let booking = BookingId(self.booking);
+        let trigger = Trigger::Resent { nonce: hash64(&run.key.to_bytes()) };
+        let job = move |app: App| async move {
+            email_now(&app, booking, trigger).await.map_err(Problem::from)
+        };
+        emails::deliver(&run.app, job).await
+    }
 }

@@ -46,18 +46,15 @@ pub async fn of(
 /// Tells the owners which keys and webhooks a member created, or may have, and could not create in their `new` role.
 pub(super) async fn request_review(
     app: &App,
-    before: &Organisation,
+    mut organisation: Organisation,
     user: UserId,
-    new: Option<MemberRole>,
+    (old, new): (MemberRole, Option<MemberRole>),
 ) -> Result<(), Problem> {
-    // An earlier attempt may have made the change, and failed at the email. The member's old role is unknown then.
-    let had = |roles: &[MemberRole]| {
-        app.is_resumed() || before.role_of(user).is_some_and(|it| roles.contains(&it))
-    };
-    let lost = |roles: &[MemberRole]| had(roles) && new.is_none_or(|it| !roles.contains(&it));
+    let lost =
+        |roles: &[MemberRole]| roles.contains(&old) && new.is_none_or(|it| !roles.contains(&it));
 
-    // The member is gone whatever becomes of these reads, and an unknown author only makes the list longer.
-    let grants = app.inventory.grants(before.id).await.unwrap_or_default();
+    // An unknown author only makes the list longer.
+    let grants = find::optional(app.inventory.grants(organisation.id).await)?.unwrap_or_default();
     let is_due = |kind, id: u128, roles: &[MemberRole]| match grants
         .iter()
         .find(|it| (it.kind, it.id) == (kind, id))
@@ -65,25 +62,23 @@ pub(super) async fn request_review(
         Some(grant) => grant.author == user && (lost(roles) || new.is_none()),
         None => lost(roles),
     };
-    let keys = before
+    let keys = organisation
         .api_keys
         .iter()
         .filter(|(id, _)| is_due(GrantKind::ApiKey, *id, &[MemberRole::Owner]));
     let keys: Vec<_> = keys.map(|(_, key)| key.name.clone()).collect();
-    let webhooks = before.webhooks.iter().filter(|(id, _)| {
+    let webhooks = organisation.webhooks.iter().filter(|(id, _)| {
         is_due(GrantKind::Webhook, *id, &[MemberRole::Owner, MemberRole::Manager])
     });
     // The rest of a URL may contain a secret.
     let hosts: Vec<_> = webhooks
         .filter_map(|(_, it)| Some(it.endpoint.url.parse::<Uri>().ok()?.host()?.to_owned()))
         .collect();
-    let was_member = app.is_resumed() || before.role_of(user).is_some();
-    if was_member && keys.len() + hosts.len() > 0 {
-        let who = email_of(app, user).await.ok().flatten().unwrap_or_else(|| user.to_string());
-        let mut others = before.clone();
-        others.members.retain(|(member, _)| *member != user);
-        let sent = emails::send_review_request(app, &others, who, keys, hosts).await;
-        sent.map_err(Problem::after_side_effect)?;
+    if keys.is_empty() && hosts.is_empty() {
+        return Ok(());
     }
-    Ok(())
+
+    let who = email_of(app, user).await?.unwrap_or_else(|| user.to_string());
+    organisation.members.retain(|(member, _)| *member != user);
+    emails::send_review_request(app, &organisation, who, keys, hosts).await
 }

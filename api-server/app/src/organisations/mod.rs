@@ -4,32 +4,31 @@
 
 pub mod authors;
 pub mod brands;
+pub(crate) mod invitations;
+pub(crate) mod members;
+pub(crate) mod settings;
 pub mod webhooks;
 
-use api_base::i18n::Language;
 use api_base::problem::Problem;
-use rowlock_client::organisations::{
-    Invitation, Legal, MemberRole, Organisation, OrganisationOrder,
-};
+use rowlock_client::organisations::{MemberRole, Organisation, OrganisationOrder};
 use rowlock_client::types::{OrganisationId, Position, RequestKey, ShardId, UserId};
-use rowlock_client::{Answered, Error, Principal, key};
-use rowlock_facts::attributes::Patch;
-use rowlock_facts::attributes::keys::organisation::KEEP_CODES;
+use rowlock_client::{Answered, Error, Principal};
 use rowlock_proto::ErrorCode;
-use serde_json::json;
+use serde::{Deserialize, Serialize};
 
+pub use self::invitations::{accept, invite, withdraw_invitation};
+pub(crate) use self::members::{check_can_leave_all, leave_all};
+pub use self::members::{remove_member, set_role};
+pub use self::settings::{Change, keeps_codes, update};
 use crate::access::{self, find};
 use crate::app::{App, Call};
-use crate::auth::person::{check_email, check_name};
-use crate::auth::secrets::{InvitationToken, hash};
-use crate::auth::{emails, sessions};
+use crate::auth::person::check_name;
+use crate::auth::sessions;
 use crate::fields;
 use crate::identity::caller::Caller;
-use crate::limits::rate_limit::{self, Policy};
+use crate::operations::Run;
 use crate::request::Request;
 use crate::tokens::Role;
-
-const INVITATION_MS: u64 = 7 * 24 * 60 * 60 * 1_000;
 
 /// An organisation that the caller may change.
 #[derive(Debug)]
@@ -53,6 +52,42 @@ impl ManagedOrganisation {
         key: RequestKey,
     ) -> Result<Position, Problem> {
         change(app, self.organisation.id, order, self.principal, key).await
+    }
+
+    /// Reads the organisation again, after a change.
+    async fn read_again(&self, app: &App) -> Result<Self, Problem> {
+        let found = find::organisation(app, self.organisation.id).await;
+        Ok(Self::new(found.map_err(Problem::after_side_effect)?, self.principal))
+    }
+
+    pub(crate) const fn mandate(&self) -> Mandate {
+        Mandate { organisation: self.organisation.id.0, as_seller: self.principal.by.is_some() }
+    }
+}
+
+/// The organisation that an operation changes, and the rights with which its author does so. Goals store it.
+#[derive(Clone, Copy, Debug, Deserialize, Serialize)]
+pub(crate) struct Mandate {
+    organisation: u128,
+    /// True if the author has the cluster's rights. Otherwise the core checks their role.
+    as_seller: bool,
+}
+
+impl Mandate {
+    pub(crate) const fn id(self) -> OrganisationId {
+        OrganisationId(self.organisation)
+    }
+
+    fn principal(self, run: &Run) -> Principal {
+        if self.as_seller { Principal::seller(run.by) } else { run.by.into() }
+    }
+
+    pub(crate) async fn change(
+        self,
+        run: &Run,
+        order: OrganisationOrder,
+    ) -> Result<Position, Problem> {
+        change(&run.app, self.id(), order, self.principal(run), run.request.step_key()).await
     }
 }
 
@@ -197,60 +232,6 @@ pub async fn create(call: &Call, name: String) -> Result<Answered<Organisation>,
     find::organisation(app, id).await
 }
 
-/// A change of an organisation's settings. `None` keeps a setting as it is.
-#[derive(Debug)]
-pub struct Change {
-    pub name: Option<String>,
-    /// All legal details, including those that stay the same.
-    pub legal: Legal,
-    pub language: Option<String>,
-    pub keep_codes: Option<bool>,
-}
-
-/// Changes the name, the legal details, the language and `keepCodes`, each with a command of its own.
-pub async fn update(
-    call: &Call,
-    mut found: ManagedOrganisation,
-    change: Change,
-) -> Result<ManagedOrganisation, Problem> {
-    let Call { app, request, .. } = call;
-    let Change { name, legal, language, keep_codes } = change;
-
-    let language = language.unwrap_or_else(|| found.organisation.language.clone());
-    if !language.is_empty() && !Language::ALL.iter().any(|it| it.tag() == language) {
-        let detail = "must be en or de, or empty to use the language of the venue's country";
-        return Err(Problem::field("language", detail));
-    }
-    if let Some(name) = name {
-        check_organisation_name(&name)?;
-        let order = OrganisationOrder::Rename(name.clone());
-        found.at = found.change(app, order, request.step_key()).await?;
-        found.organisation.name = name;
-    }
-    if legal != found.organisation.legal {
-        let order = OrganisationOrder::SetLegal(Box::new(legal.clone()));
-        found.at = found.change(app, order, request.key()).await?;
-        found.organisation.legal = legal;
-    }
-    if language != found.organisation.language {
-        let order = OrganisationOrder::SetLanguage(language.clone());
-        found.at = found.change(app, order, request.step_key()).await?;
-        found.organisation.language = language;
-    }
-    let id = found.organisation.id;
-    if let Some(keeps) = keep_codes
-        && keeps != keeps_codes(app, id).await?
-    {
-        let patch = Patch::default().set_flag(KEEP_CODES, keeps);
-        app.set_attributes(id, patch, found.principal, request.step_key()).await?;
-    }
-    Ok(found)
-}
-
-pub async fn keeps_codes(app: &App, id: OrganisationId) -> Result<bool, Problem> {
-    Ok(app.fresh_attributes(id).await?.has(KEEP_CODES))
-}
-
 pub(crate) async fn change(
     app: &App,
     id: OrganisationId,
@@ -276,144 +257,4 @@ async fn record_membership(
     if let Err(error) = app.inventory.note_membership(user, id, at.revision, member).await {
         tracing::debug!(%error, "recording a membership failed");
     }
-}
-
-pub async fn set_role(
-    call: &Call,
-    found: &ManagedOrganisation,
-    user: UserId,
-    role: MemberRole,
-) -> Result<Position, Problem> {
-    let at =
-        found.change(&call.app, OrganisationOrder::SetRole(user, role), call.request.key()).await?;
-    Box::pin(authors::request_review(&call.app, &found.organisation, user, Some(role))).await?;
-    Ok(at)
-}
-
-pub async fn remove_member(
-    call: &Call,
-    found: &ManagedOrganisation,
-    user: UserId,
-) -> Result<Position, Problem> {
-    remove(call, &found.organisation, user, found.principal).await
-}
-
-/// Removes a member. `principal` is the user, an owner, or the cluster.
-async fn remove(
-    call: &Call,
-    organisation: &Organisation,
-    user: UserId,
-    principal: Principal,
-) -> Result<Position, Problem> {
-    let Call { app, request, .. } = call;
-    let (id, order) = (organisation.id, OrganisationOrder::Remove(user));
-    let at = change(app, id, order, principal, request.step_key()).await?;
-    record_membership(app, user, id, at, false).await;
-    Box::pin(authors::request_review(app, organisation, user, None)).await?;
-    Ok(at)
-}
-
-/// Invites somebody by email. A repeated request sends the email again.
-pub async fn invite(
-    call: &Call,
-    found: &ManagedOrganisation,
-    email: &str,
-    role: MemberRole,
-) -> Result<(Invitation, Position), Problem> {
-    let Call { app, request, .. } = call;
-    emails::require_mailer(app)?;
-    let email = key::normal_email(email);
-    check_email(&email)?;
-    rate_limit::check_account(&app.limiter, Policy::MailAccount, &email).await?;
-    let Organisation { id: organisation, ref name, ref language, .. } = found.organisation;
-    let invitation = request.id();
-    // The secret is derived from the whole request, so that reusing the idempotency key for another invitation is
-    // detected.
-    let parts: [&[u8]; 4] =
-        [&organisation.to_bytes(), &request.seed(), email.as_bytes(), role_name(role).as_bytes()];
-    let secret = app.tokens.derive_secret("invitation", &parts);
-    let order = OrganisationOrder::Invite {
-        invitation,
-        email: email.clone(),
-        role,
-        secret: hash(&secret),
-        ttl_ms: INVITATION_MS,
-    };
-    let at = found.change(app, order, request.key()).await?;
-    let token = InvitationToken { organisation, invitation, secret }.text();
-    let language = Language::parse(language).unwrap_or_else(Language::current);
-    let sent =
-        emails::send_invitation(app, email.clone(), (organisation, name), role_name(role), &token);
-    language.scope(sent).await?;
-    let until_ms = at.log_time_ms.saturating_add(INVITATION_MS);
-    Ok((Invitation { id: invitation, email, role, until_ms }, at))
-}
-
-pub async fn withdraw_invitation(
-    call: &Call,
-    found: &ManagedOrganisation,
-    id: &str,
-) -> Result<Position, Problem> {
-    // No invitation has a malformed id, so there is nothing to withdraw.
-    let Ok(id) = u128::from_str_radix(id, 16) else { return Ok(found.at) };
-    found.change(&call.app, OrganisationOrder::Withdraw(id), call.request.key()).await
-}
-
-fn invalid_invitation_problem() -> Problem {
-    let what =
-        "the invitation was used or withdrawn, has expired, or went to another email address";
-    Problem::new(ErrorCode::InvitationUnknown, what)
-}
-
-/// Accepts an invitation that was emailed to the address of the caller's account.
-pub async fn accept(call: &Call, token: &str) -> Result<Answered<Organisation>, Problem> {
-    let Call { app, caller, request } = call;
-    let token = InvitationToken::parse(token.trim()).ok_or_else(invalid_invitation_problem)?;
-    let InvitationToken { organisation: id, invitation, secret } = token;
-    let user = find::optional(app.inventory.user(caller.user).await)?;
-    let user = user.ok_or_else(invalid_invitation_problem)?.value.user;
-    let found = find::optional(app.inventory.organisation(id).await)?;
-    let found = found.ok_or_else(invalid_invitation_problem)?;
-    let open = found.value.invitations.iter().find(|it| it.id == invitation);
-    if open.is_some_and(|open| open.email != user.email) {
-        return Err(invalid_invitation_problem());
-    }
-    // The command is sent even if the invitation is no longer open, since an earlier try of this request may have
-    // accepted it.
-    let order = OrganisationOrder::Accept { invitation, secret: hash(&secret), user: caller.user };
-    let at = change(app, id, order, caller.user.into(), request.step_key()).await;
-    let at = at.map_err(|problem| {
-        if problem.code() == ErrorCode::InvitationUnknown {
-            invalid_invitation_problem()
-        } else {
-            problem
-        }
-    })?;
-    record_membership(app, caller.user, id, at, true).await;
-    find::organisation(app, id).await.map_err(Problem::after_side_effect)
-}
-
-/// Removes a user from all organisations when the account is deleted. If the user is the last owner of an organisation
-/// with other members, this fails before any removal.
-pub(crate) async fn leave_all(call: &Call) -> Result<(), Problem> {
-    let user = call.caller.user;
-    let all = find::organisations_of(&call.app, user).await?;
-    let last_owner = |id: OrganisationId, problem: Problem| {
-        let is_last = problem.code() == ErrorCode::LastOwner;
-        if is_last { problem.with("organisationId", json!(id.to_string())) } else { problem }
-    };
-    if let Some(owned) = all.iter().find(|organisation| organisation.needs(user)) {
-        let what = "the last owner can't leave or change role; make another member an owner first";
-        return Err(last_owner(owned.id, Problem::new(ErrorCode::LastOwner, what)));
-    }
-    for (before, organisation) in all.iter().enumerate() {
-        let left = remove(call, organisation, user, Principal::seller(user)).await;
-        left.map_err(|problem| {
-            // Another owner may have left since the check.
-            let problem = last_owner(organisation.id, problem);
-            // After the first removal the request has had an effect, which the error must reflect.
-            if before == 0 { problem } else { problem.after_side_effect() }
-        })?;
-    }
-    Ok(())
 }

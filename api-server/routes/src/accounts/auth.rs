@@ -2,6 +2,7 @@
 
 use api_app::accounts::{self, Registration, issuer_accounts};
 use api_app::app::Call;
+use api_app::auth::password_reset;
 use api_app::auth::emails;
 use api_app::auth::sessions::{self, Session};
 use api_app::notify::lookups;
@@ -294,6 +295,6 @@ pub(crate) async fn confirm_password_reset(
     body: Json<PasswordReset>,
 ) -> Result<Response, Problem> {
     let PasswordReset { token, password } = body.value;
-    emails::reset(&call.app, &token, password, &call.request).await?;
+    password_reset::reset(&call.app, &token, password, &call.request).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }

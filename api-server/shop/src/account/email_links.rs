@@ -4,6 +4,7 @@
 //! button.
 
 use api_app::app::App;
+use api_app::auth::password_reset;
 use api_app::auth::emails;
 use api_app::notify::lookups;
 use api_base::i18n::t;
@@ -128,7 +129,7 @@ pub(crate) async fn reset_form(_: App, visitor: Visitor, query: Query) -> Respon
 pub(crate) async fn reset(app: App, form_data: SubmittedForm) -> Response {
     let (token, next) = (form_data.get("token"), safe_next_path(form_data.get("next")));
     let title = t!("A new password");
-    match emails::reset(&app, token, form_data.password(), &form_data.request).await {
+    match password_reset::reset(&app, token, form_data.password(), &form_data.request).await {
         Ok(()) => {
             let text = t!("Your new password is set, and you are signed out everywhere.");
             success(title, text, next)

@@ -1,4 +1,4 @@
-//! A request that promises an email answers only when that email is sent or stored, or else fails.
+//! A request that promises an email succeeds only when that email is sent, queued, or owed by a stored operation.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -9,6 +9,7 @@ use api_app::notify;
 use api_base::email::{Email, Fault};
 use rowlock_client::budgets::DAY_MS;
 use rowlock_client::email_queue::QueuedEmail;
+use rowlock_client::organisations::MemberRole;
 use rowlock_client::types::ShardId;
 use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
@@ -17,7 +18,7 @@ use super::queue::Refusing;
 use crate::cluster::Cluster;
 use crate::harness::Server;
 use crate::support::seasons::{Season, Subscriber};
-use crate::support::transfers::{ANN, BEN};
+use crate::support::transfers::{ANN, BEN, Order};
 
 const RESET: &str = "/auth/password-reset";
 
@@ -45,22 +46,20 @@ pub(super) async fn fill_queue(cluster: &Cluster) {
     }
 }
 
-/// Checks that a request fails while its email can be neither sent nor stored, and that its repeat sends the email.
-async fn check_fails_and_repeat_sends(
+/// Sends a request while its email can be neither sent nor queued, and checks that another server sends it unasked.
+async fn check_email_follows(
     server: &Server,
     (method, path): (&str, &str),
     (token, body): (&str, Option<Value>),
     expected: &str,
 ) {
-    let (failing, repeating) = (without_mail_server(&server.cluster), server.sibling());
+    let failing = without_mail_server(&server.cluster);
     fill_queue(&server.cluster).await;
+    failing.call_with(method.parse().unwrap(), path, token, "k", body).await;
 
-    let failed = failing.call_with(method.parse().unwrap(), path, token, "k", body.clone()).await;
-    check!(failed => 503);
-
-    let repeated = repeating.call_with(method.parse().unwrap(), path, token, "k", body).await;
-    check!(repeated => success);
-    check!(repeating.emails().concat() => has expected);
+    let next = server.sibling();
+    Box::pin(api_app::operations::round(&next.app, Duration::from_secs(3_600))).await;
+    check!(next.emails().concat() => has expected);
 }
 
 #[tokio::test]
@@ -129,7 +128,7 @@ async fn reset_before_version_5_takes_the_same_time_for_any_address_and_stores_a
 }
 
 #[tokio::test]
-async fn email_that_only_memory_could_keep_is_refused() {
+async fn email_that_is_neither_sent_nor_stored_is_refused() {
     let server = without_mail_server(&Cluster::new());
     server.cluster.faults.commands_left.store(0, Ordering::SeqCst);
 
@@ -137,18 +136,17 @@ async fn email_that_only_memory_could_keep_is_refused() {
     let submit = server.app.email_queue.submit(&server.app.inventory, email, Priority::Personal);
 
     assert_eq!(Box::pin(submit).await.unwrap_err().status(), 503);
-    assert_eq!(server.app.email_queue.unshared(), 0);
 }
 
 #[tokio::test]
-async fn registration_fails_without_its_email() {
+async fn registration_gets_its_email_after_an_outage() {
     let body = json!({"email": ANN, "password": "correct horse"});
     let (request, text) = (("POST", "/auth/register"), "Subject: Confirm your email address");
-    check_fails_and_repeat_sends(&Server::new(), request, ("", Some(body)), text).await;
+    check_email_follows(&Server::new(), request, ("", Some(body)), text).await;
 }
 
 #[tokio::test]
-async fn change_of_an_account_fails_without_its_alert() {
+async fn change_of_an_account_gets_its_alert_after_an_outage() {
     let password = json!({"currentPassword": "correct horse", "password": "battery staple"});
     for (request, body, text) in [
         (("POST", "/users/me/password"), password, "The password of your account"),
@@ -162,12 +160,12 @@ async fn change_of_an_account_fails_without_its_alert() {
         let server = Server::new();
         let made = http!(server, anyone POST "/auth/register" {"email": ANN, "password": "correct horse"} => 201);
         let token = made.text_at("/accessToken");
-        check_fails_and_repeat_sends(&server, request, (token, Some(body)), text).await;
+        check_email_follows(&server, request, (token, Some(body)), text).await;
     }
 }
 
 #[tokio::test]
-async fn change_of_remaining_dates_fails_without_its_emails() {
+async fn change_of_remaining_dates_gets_its_emails_after_an_outage() {
     for is_refund in [true, false] {
         let server = &Server::new();
         let season = Season::open(server).await;
@@ -185,12 +183,12 @@ async fn change_of_remaining_dates_fails_without_its_emails() {
 
         let path = format!("/bookings/{}/{route}", alice.booking(0));
         let token = server.token_of("organiser");
-        check_fails_and_repeat_sends(server, ("POST", &path), (&token, Some(body)), text).await;
+        check_email_follows(server, ("POST", &path), (&token, Some(body)), text).await;
     }
 }
 
 #[tokio::test]
-async fn removal_of_a_member_fails_until_the_owners_are_told_of_their_keys() {
+async fn owners_hear_of_a_removed_members_keys_after_an_outage() {
     let server = &Server::new();
     server.add_user("organiser").await;
     let bob = server.add_user("bob").await;
@@ -203,7 +201,64 @@ async fn removal_of_a_member_fails_until_the_owners_are_told_of_their_keys() {
 
     let path = format!("/organisations/{quay}/members/{bob}");
     let token = server.token_of("organiser");
-    check_fails_and_repeat_sends(server, ("DELETE", &path), (&token, None), "bobs-till").await;
+    check_email_follows(server, ("DELETE", &path), (&token, None), "bobs-till").await;
 
     http!(server, token_in(key) GET "/users/me/bookings" => 200);
+}
+
+#[tokio::test]
+async fn invitation_and_resent_tickets_are_sent_after_an_outage() {
+    let server = &Server::new();
+    server.add_user("organiser").await;
+    let quay = http!(server, "organiser" POST "/organisations" {"name": "Quay"} => 201);
+    let order = Order::new(server).await;
+    let token = server.token_of("organiser");
+
+    let path = format!("/organisations/{quay}/invitations");
+    let body = json!({"email": BEN, "role": "door"});
+    check_email_follows(server, ("POST", &path), (&token, Some(body)), "/join?token=").await;
+
+    let path = format!("{}/resend", order.path());
+    check_email_follows(server, ("POST", &path), (&token, None), "Subject: Your tickets").await;
+}
+
+#[tokio::test]
+async fn registration_is_whole_with_a_working_link_wherever_its_server_stops() {
+    for commands in 0.. {
+        let server = Server::new();
+        server.stop_after(commands);
+        http!(server, anyone POST "/auth/register" {"email": ANN, "password": "correct horse"});
+        let was_interrupted = server.was_interrupted();
+        Box::pin(server.recover()).await;
+
+        let has_account = server.cluster.user_by_email(ANN).await.is_ok();
+        assert_eq!(server.emails().len(), usize::from(has_account), "after {commands} commands");
+        if has_account {
+            let token = crate::accounts::emails::token(&server.emails(), "verify-email");
+            http!(server, anyone POST "/auth/verify-email" {"token": token} => success);
+        }
+        if !was_interrupted {
+            break;
+        }
+    }
+}
+
+#[tokio::test]
+async fn abandoned_promotion_does_not_replace_a_later_role() {
+    let server = &Server::new();
+    server.add_user("organiser").await;
+    let bob = server.add_user("bob").await;
+    let quay = http!(server, "organiser" POST "/organisations" {"name": "Quay"} => 201);
+    http!(server, "organiser" POST "/organisations/{quay}/invitations" {"email": "bob@example.com", "role": "seller"} => 201);
+    let invitation = crate::accounts::emails::token(&server.emails(), "join");
+    http!(server, "bob" POST "/invitations/accept" {"token": invitation} => success);
+    let path = format!("/organisations/{quay}/members/{bob}");
+
+    server.stop_after(1);
+    http!(server, "organiser" PUT "{path}" {"role": "owner"} => 503);
+    http!(server.sibling(), "organiser" PUT "{path}" {"role": "door"} => success);
+    Box::pin(server.recover()).await;
+
+    let organisation = server.cluster.organisation(quay.id().parse().unwrap()).await.unwrap().value;
+    assert_eq!(organisation.role_of(bob), Some(MemberRole::Door));
 }

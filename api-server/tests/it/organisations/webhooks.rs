@@ -462,6 +462,33 @@ async fn gone_endpoint_is_disabled_and_owners_are_notified() {
 }
 
 #[tokio::test]
+async fn owners_hear_of_a_disabled_endpoint_wherever_its_server_stops() {
+    for commands in 0.. {
+        let (hall, gone) = (Hall::open().await, Receiver::start().await);
+        let server = hall.server();
+        server.add_user("olga").await;
+        let (path, _) = hall.call(&gone, json!(["booking.confirmed"])).await;
+        gone.answers.lock().unwrap().push_back(StatusCode::GONE);
+        hall.sell(0).await;
+        let changes = hall.news(hall.told).await;
+
+        server.stop_after(commands);
+        let mut dispatcher = Dispatcher::new(server.app.clone());
+        let is_done = Box::pin(dispatcher.changes(ShardId(0), &changes)).await.is_ok();
+        let was_interrupted = server.was_interrupted();
+        Box::pin(server.recover()).await;
+
+        let is_disabled = hall.ask(Method::GET, &path, "", Value::Null).await.at("/enabled") == false;
+        let emails = server.emails().concat().matches("Subject: A webhook is disabled").count();
+        assert_eq!(emails, usize::from(is_disabled), "after {commands} commands");
+        if !was_interrupted {
+            assert!(is_done && is_disabled);
+            break;
+        }
+    }
+}
+
+#[tokio::test]
 async fn url_change_loses_no_message_sent_to_old_url() {
     let (mut hall, old, new) =
         (Hall::open().await, Receiver::start().await, Receiver::start().await);

@@ -3,10 +3,10 @@
 use api_base::problem::Problem;
 use rowlock_facts::attributes::keys::organisation::WEBHOOK_CONCURRENCY;
 use rowlock_facts::attributes::{AttributesOf, Patch};
-use rowlock_proto::{OrganisationId, RequestKey};
+use rowlock_proto::OrganisationId;
 
-use crate::app::App;
-use crate::organisations::ManagedOrganisation;
+use crate::operations::Run;
+use crate::organisations::Mandate;
 
 pub const MAX: u8 = 32;
 
@@ -23,16 +23,15 @@ pub(super) fn validate(concurrency: Option<u8>) -> Result<(), Problem> {
 }
 
 pub(super) async fn set(
-    app: &App,
-    found: &ManagedOrganisation,
+    run: &Run,
+    mandate: Mandate,
     (webhook, concurrency): (u128, u8),
-    request: RequestKey,
 ) -> Result<(), Problem> {
-    let id = found.organisation.id;
+    let (app, id) = (&run.app, mandate.id());
     if of(&app.fresh_attributes(id).await?, webhook) == concurrency {
         return Ok(());
     }
     let value = Some(concurrency).filter(|it| *it > 1);
     let patch = Patch::default().set_or_remove(WEBHOOK_CONCURRENCY.of(&webhook), value);
-    Ok(app.set_attributes(id, patch, found.principal, request).await?)
+    Ok(app.set_attributes(id, patch, mandate.principal(run), run.request.step_key()).await?)
 }

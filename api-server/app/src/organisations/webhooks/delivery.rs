@@ -8,14 +8,13 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use rowlock_client::organisations::OrganisationOrder;
 use rowlock_client::types::ShardId;
-use rowlock_client::webhooks::{DELIVERIES_MAX, Delivery, Endpoint, Progress, Report};
+use rowlock_client::webhooks::{DELIVERIES_MAX, Delivery, Progress, Report};
 use rowlock_client::{CLUSTER, Error, key};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::{concurrency, pauses};
+use super::{concurrency, disabling, pauses};
 use crate::app::App;
-use crate::auth::emails;
 use crate::delivery::webhook_sender::message::{Message, OPT_IN_KINDS};
 use crate::delivery::webhook_sender::{Sender, Target};
 
@@ -169,35 +168,7 @@ pub(super) async fn disable_endpoint(
     deliveries: Vec<Delivery>,
 ) -> Result<bool, Error> {
     report_deliveries(app, target, shard, Progress::Taken, deliveries).await?;
-    let edition = target.endpoint.edition.saturating_add(1);
-    let endpoint = Endpoint { enabled: false, edition, ..target.endpoint.clone() };
-    let order = OrganisationOrder::SetWebhook(target.webhook, Some(endpoint));
-    let (id, key) = (target.organisation, key::request_key());
-    match app.inventory.change_organisation(id, order, CLUSTER, key).await {
-        Ok(_) => {
-            app.members.invalidate(id);
-            notify_if_disabled(app, target).await?;
-            Ok(true)
-        }
-        Err(Error::Refused(_)) => Ok(false),
-        Err(error) => Err(error),
-    }
-}
-
-/// Sends an email to the owners if an endpoint that was enabled is now disabled.
-async fn notify_if_disabled(app: &App, target: &Target) -> Result<(), Error> {
-    let Some(organisation) = app.members.get(&app.inventory, target.organisation).await? else {
-        return Ok(());
-    };
-    let known = organisation.webhooks.iter().find(|(webhook, _)| *webhook == target.webhook);
-    if target.endpoint.enabled && known.is_some_and(|(_, it)| !it.endpoint.enabled) {
-        let notice = emails::send_webhook_disabled(app, &organisation, &target.endpoint.url);
-        // A disabled endpoint is not called again, so nothing would repeat this.
-        if let Err(problem) = Box::pin(notice).await {
-            app.email_queue.give_up(problem.code().as_str());
-        }
-    }
-    Ok(())
+    Box::pin(disabling::disable(app, target, target.endpoint.edition)).await
 }
 
 /// Records the outcomes of messages.
@@ -215,15 +186,30 @@ pub(super) async fn report_deliveries(
 
     let old = deliveries.len().saturating_sub(DELIVERIES_MAX);
     deliveries.drain(..old);
-    let report = Report { shard: shard.0, progress, deliveries };
+    let mut report = Report { shard: shard.0, progress, deliveries };
+    let is_up_to_date = progress == Progress::Taken;
+
+    // A report that would disable the endpoint only records its deliveries, and an operation does the rest.
+    let mut ended_edition = None;
+    if !is_up_to_date {
+        ended_edition = Box::pin(disabling::edition_ended_by(app, target, &report)).await?;
+    }
+    if ended_edition.is_some() {
+        report.progress = Progress::Taken;
+    }
+
     let order = OrganisationOrder::ReportWebhook(target.webhook, report);
     let (id, key) = (target.organisation, key::request_key());
     let reported = app.inventory.change_organisation(id, order, CLUSTER, key).await;
-    let is_up_to_date = progress == Progress::Taken;
-    if !is_up_to_date {
+    if let Some(edition) = ended_edition {
+        // If the owner has just edited the endpoint, the caller must report its missed messages again.
+        if !Box::pin(disabling::disable(app, target, edition)).await? {
+            return Err(Error::Unavailable { reason: "the webhook was edited".to_owned() });
+        }
+    } else if !is_up_to_date {
         // The cached organisation is invalidated, because the dispatcher reads from it which endpoints are lagging.
         app.members.invalidate(id);
-        notify_if_disabled(app, target).await?;
+        Box::pin(disabling::announce_if_disabled(app, target)).await?;
     }
     match reported {
         Ok(_) | Err(Error::Refused(_)) => Ok(()),

@@ -7,12 +7,16 @@ use rowlock_client::organisations::OrganisationOrder;
 use rowlock_client::types::OrganisationId;
 use rowlock_client::webhooks::{Endpoint, SECRETS_MAX, Webhook};
 use rowlock_proto::ErrorCode;
+use serde::{Deserialize, Serialize};
 
 use super::{concurrency, pauses};
+use crate::access::find::organisation;
 use crate::app::{App, Call};
 use crate::delivery::webhook_sender::message::{KINDS, Message};
 use crate::delivery::webhook_sender::{Sender, Target};
-use crate::organisations::{ManagedOrganisation, find_as_manager};
+use crate::operations::{self, Origin, Run, ShortChange, Subject};
+use crate::organisations::{ManagedOrganisation, Mandate};
+use crate::request::Request;
 
 /// Time after a rotation during which messages are also signed with the previous secret.
 const SECRET_OVERLAP_MS: u64 = 24 * 60 * 60 * 1_000;
@@ -76,21 +80,25 @@ pub async fn create(
     require_webhook_sender(&call.app)?.check(&url)?;
     let kinds = validate_types(types)?;
     concurrency::validate(at_once)?;
-    let created = create_endpoint(call, found, url, kinds).await?;
-    if let Some(at_once) = at_once {
-        let set = concurrency::set(&call.app, found, (created.id, at_once), call.request.key());
-        set.await.map_err(Problem::after_side_effect)?;
-    }
-    Ok(created)
+
+    let (app, request, webhook) = (&call.app, &call.request, call.request.id());
+    let Some(at_once) = at_once else {
+        return create_endpoint((app, request), found, webhook, url, kinds).await;
+    };
+
+    let edit = Edit::Create { url, kinds };
+    let goal = ChangeWebhook { mandate: found.mandate(), webhook, edit, at_once };
+    operations::perform(app, Origin::of(call), goal).await?;
+    find(&found.read_again(app).await?, &format!("{webhook:x}"))
 }
 
 async fn create_endpoint(
-    call: &Call,
+    (app, request): (&App, &Request),
     found: &ManagedOrganisation,
+    id: u128,
     url: String,
     kinds: Vec<String>,
 ) -> Result<StoredWebhook, Problem> {
-    let id = call.request.id();
     // If the webhook exists already, this request is a retry.
     if let Ok(existing) = find(found, &format!("{id:x}")) {
         let endpoint = &existing.webhook.endpoint;
@@ -99,25 +107,24 @@ async fn create_endpoint(
     }
     let endpoint = Endpoint { edition: 1, url, kinds, enabled: true, secrets: vec![(id, 0)] };
     let order = OrganisationOrder::SetWebhook(id, Some(endpoint.clone()));
-    let at = found.change(&call.app, order, call.request.step_key()).await?;
+    let at = found.change(app, order, request.step_key()).await?;
     let webhook = Webhook { endpoint, late: Vec::new(), taken_ms: 0, deliveries: Vec::new() };
     Ok(StoredWebhook { organisation: found.organisation.id, id, webhook, at })
 }
 
 /// Applies `change` to the current version of an endpoint, and retries after a concurrent update.
 async fn update_endpoint(
-    call: &Call,
+    (app, request): (&App, &Request),
     mut found: ManagedOrganisation,
     id: &str,
     change: impl Fn(&mut Endpoint) + Send + Sync,
 ) -> Result<StoredWebhook, Problem> {
-    let Call { app, caller, request } = call;
     if app.was_applied(request.key()) {
         return find(&found, id);
     }
     for attempt in 0..ATTEMPTS_MAX {
         if attempt > 0 {
-            found = find_as_manager(app, caller, &found.organisation.id.to_string()).await?;
+            found = ManagedOrganisation::new(organisation(app, found.organisation.id).await?, found.principal);
         }
         let mut stored = find(&found, id)?;
         let endpoint = &mut stored.webhook.endpoint;
@@ -154,20 +161,95 @@ pub async fn update(
         None => None,
     };
     concurrency::validate(at_once)?;
-    if let Some(at_once) = at_once.filter(|_| !call.app.was_applied(call.request.key())) {
-        let setting = (find(&found, id)?.id, at_once);
-        concurrency::set(&call.app, &found, setting, call.request.step_key()).await?;
-    }
-    let change = |endpoint: &mut Endpoint| {
-        if let Some(url) = &url {
+
+    let (app, settings) = (&call.app, Settings { url, kinds, enabled });
+    let Some(at_once) = at_once else {
+        let change = |endpoint: &mut Endpoint| settings.apply(endpoint);
+        return update_endpoint((app, &call.request), found, id, change).await;
+    };
+
+    let (webhook, edit) = (find(&found, id)?.id, Edit::Update(settings));
+    let goal = ChangeWebhook { mandate: found.mandate(), webhook, edit, at_once };
+    operations::perform(app, Origin::of(call), goal).await?;
+    find(&found.read_again(app).await?, id)
+}
+
+/// New settings of an endpoint. `None` keeps one as it is.
+#[derive(Deserialize, Serialize)]
+struct Settings {
+    url: Option<String>,
+    kinds: Option<Vec<String>>,
+    enabled: Option<bool>,
+}
+
+impl Settings {
+    fn apply(&self, endpoint: &mut Endpoint) {
+        if let Some(url) = &self.url {
             endpoint.url.clone_from(url);
         }
-        if let Some(kinds) = &kinds {
+        if let Some(kinds) = &self.kinds {
             endpoint.kinds.clone_from(kinds);
         }
-        endpoint.enabled = enabled.unwrap_or(endpoint.enabled);
-    };
-    update_endpoint(call, found, id, change).await
+        endpoint.enabled = self.enabled.unwrap_or(endpoint.enabled);
+    }
+}
+
+#[derive(Deserialize, Serialize)]
+enum Edit {
+    Create { url: String, kinds: Vec<String> },
+    Update(Settings),
+    Delete,
+}
+
+/// Changes an endpoint together with its concurrency, which is an attribute of the organisation.
+#[derive(Deserialize, Serialize)]
+pub(crate) struct ChangeWebhook {
+    mandate: Mandate,
+    webhook: u128,
+    edit: Edit,
+    at_once: u8,
+}
+
+impl ShortChange for ChangeWebhook {
+    const NAME: &'static str = "change-webhook";
+    const ANNOUNCES: bool = false;
+
+    fn record(&self) -> Subject {
+        self.mandate.id().into()
+    }
+
+    fn desk(&self) -> Option<OrganisationId> {
+        Some(self.mandate.id())
+    }
+
+    fn input(&self) -> u64 {
+        operations::fingerprint(&(&self.edit, self.at_once))
+    }
+
+    async fn change(&self, run: &Run) -> Result<(), Problem> {
+        let (app, request, webhook) = (&run.app, &run.request, self.webhook);
+        let principal = self.mandate.principal(run);
+        let found = ManagedOrganisation::new(organisation(app, self.mandate.id()).await?, principal);
+        let set_concurrency = || concurrency::set(run, self.mandate, (webhook, self.at_once));
+
+        match &self.edit {
+            Edit::Create { url, kinds } => {
+                create_endpoint((app, request), &found, webhook, url.clone(), kinds.clone()).await?;
+                set_concurrency().await
+            }
+            Edit::Update(settings) => {
+                let change = |endpoint: &mut Endpoint| settings.apply(endpoint);
+                update_endpoint((app, request), found, &format!("{webhook:x}"), change).await?;
+                set_concurrency().await
+            }
+            // Neither command can be refused. A repeat of the request finds the webhook until both are done.
+            Edit::Delete => {
+                set_concurrency().await?;
+                let order = OrganisationOrder::SetWebhook(webhook, None);
+                found.change(app, order, request.key()).await.map(drop)
+            }
+        }
+    }
 }
 
 pub async fn rotate_secret(
@@ -190,7 +272,7 @@ pub async fn rotate_secret(
         let old = endpoint.secrets.len().saturating_sub(SECRETS_MAX);
         endpoint.secrets.drain(..old);
     };
-    update_endpoint(call, found, id, change).await
+    update_endpoint((&call.app, &call.request), found, id, change).await
 }
 
 pub async fn delete(
@@ -199,10 +281,9 @@ pub async fn delete(
     id: &str,
 ) -> Result<Position, Problem> {
     let webhook = find(found, id)?.id;
-    // First, since nothing would remove the attribute of a webhook that is gone.
-    concurrency::set(&call.app, found, (webhook, 1), call.request.step_key()).await?;
-    let order = OrganisationOrder::SetWebhook(webhook, None);
-    found.change(&call.app, order, call.request.key()).await
+    let goal = ChangeWebhook { mandate: found.mandate(), webhook, edit: Edit::Delete, at_once: 1 };
+    operations::perform(&call.app, Origin::of(call), goal).await?;
+    Ok(found.read_again(&call.app).await?.at)
 }
 
 /// Sends a test message. Returns the HTTP status of the response, or 0 if there was none.

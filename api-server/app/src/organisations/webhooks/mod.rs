@@ -22,6 +22,7 @@
 
 pub mod concurrency;
 mod delivery;
+pub(crate) mod disabling;
 pub mod dispatcher;
 pub mod endpoints;
 mod pauses;
