@@ -1,45 +1,35 @@
 //! Emails from an organiser to all ticket holders of an event, for example about a changed entrance.
 //!
-//! Each request handles one batch of bookings and returns a cursor, so the sender sees progress. Each booking stores a
-//! hash of every message that was sent to it. Each holder therefore receives a given text only once, even after a
-//! server crash or a second submission. `audience` has those marks, and finds the orders that share one email.
+//! A request begins the operation in `mailing`, or joins the one that sends the same text. It then waits a few seconds, and
+//! reports the progress. Its cursor only asks for further progress: the message is sent whether or not anybody does.
 //!
-//! The text is the organiser's, but the sender is the shop's. So each email begins with a line that names the organiser,
-//! replies go to them, and `email_budget` limits how much they send.
+//! Each booking stores a hash of every message that was sent to it, so a later submission skips it. `audience` has those
+//! marks, and finds the orders that share one email. A dry run changes nothing, and pages through the bookings itself.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::time::Duration;
 
-use api_base::email::Email;
-use api_base::i18n::{Language, t};
 use api_base::problem::Problem;
 use api_base::time;
-use api_domain::status::BookingStatus;
-use futures_util::future::try_join_all;
-use futures_util::stream::{self, StreamExt, TryStreamExt};
-use rowlock_client::organisations::MemberRole;
-use rowlock_client::types::{BookingId, Event, EventId, EventState, UserId};
-use rowlock_client::{Answered, Error};
+use rowlock_client::Answered;
+use rowlock_client::operations::{Operation, OperationFilter, OperationId};
+use rowlock_client::types::{Event, EventId, EventState};
+use rowlock_facts::attributes::keys::event::RUN;
+use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
+use tokio::time::{Instant, sleep};
 use utoipa::ToSchema;
 
-use super::audience::{Audience, Holder};
-use super::purchases::date_line;
-use crate::access::booking_pages::read_page;
-use crate::access::find;
+use super::mailing::{Counts, Mailing, STEP_BOOKINGS, SendMessage};
 use crate::app::{App, Call};
 use crate::auth::emails::require_mailer;
-use crate::brand::Brand;
-use crate::brand::email_body::with_html;
-use crate::brand::language::email_language;
-use crate::delivery::email_queue::Priority;
-use crate::identity::caller::Caller;
+use crate::operations::{self, Goal as _, Origin};
 
-/// Bookings handled per request. The number is small, so that the response is quick.
-const SEND_BATCH: usize = 50;
-const DRY_RUN_BATCH: usize = 500;
-const CONCURRENT_SENDS_MAX: usize = 8;
+const DRY_RUN_BOOKINGS: usize = 500;
+/// A request waits this long for the end of its message, and reads the progress at growing intervals.
+const WAIT_MAX: Duration = Duration::from_secs(5);
+const POLL_MIN: Duration = Duration::from_millis(5);
+const POLL_MAX: Duration = Duration::from_millis(250);
 const SUBJECT_CHARS_MAX: usize = 200;
 const TEXT_CHARS_MAX: usize = 10_000;
 
@@ -64,11 +54,11 @@ pub struct NewMessage {
     all_dates: bool,
 }
 
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = MessageProgress)]
 pub struct Progress {
-    /// Number of bookings whose ticket holders were emailed, or would be in a dry run.
+    /// Number of bookings whose ticket holders were emailed since `cursor`, or would be in a dry run.
     sent: usize,
     /// Number of bookings that were skipped, because their ticket holders had already received this email, get it for
     /// another booking, or have no address.
@@ -80,9 +70,17 @@ pub struct Progress {
     /// with `preview`.
     #[serde(skip_serializing_if = "Option::is_none")]
     reply_to: Option<String>,
-    /// Send this value as `cursor` to continue. Missing once all bookings have been processed.
+    /// Send this value as `cursor` for the further progress, or the next part of a dry run. Missing once all bookings
+    /// have been processed, or if the rest is delayed.
     #[serde(skip_serializing_if = "Option::is_none")]
     next_cursor: Option<String>,
+    /// The operation that sends the message. Missing in a dry run, and if there is nobody to write to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    operation_id: Option<String>,
+    /// True if a daily limit was reached. The rest is sent when the limit allows it, without a further request.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    delayed: bool,
 }
 
 impl NewMessage {
@@ -100,8 +98,8 @@ impl NewMessage {
         Ok(())
     }
 
-    /// Returns the date to continue with, and the sequence number of the booking to continue after. The cursor is that
-    /// number, after the date's id and a dot unless the date is `first`.
+    /// Returns the date to continue with, and the sequence number of the booking to continue after. A dry run's cursor is
+    /// that number, after the date's id and a dot unless the date is `first`.
     fn parse_cursor(&self, app: &App, first: EventId) -> Result<(EventId, u32), Problem> {
         let cursor = self.cursor.as_deref().unwrap_or("0");
         let is_other = |id: &EventId| {
@@ -111,8 +109,14 @@ impl NewMessage {
             None => Some(first).zip(cursor.parse().ok()),
             Some((id, after)) => id.parse().ok().filter(is_other).zip(after.parse().ok()),
         };
-        parsed
-            .ok_or_else(|| Problem::field("cursor", "must be the nextCursor of an earlier answer"))
+        parsed.ok_or_else(unknown_cursor_problem)
+    }
+
+    /// Returns the operation that the cursor follows, and the counts that its caller has been told.
+    fn parse_progress(&self) -> Option<(OperationId, Counts)> {
+        let (id, counts) = self.cursor.as_deref()?.split_once('.')?;
+        let (sent, skipped) = counts.split_once('.')?;
+        Some((id.parse().ok()?, Counts { sent: sent.parse().ok()?, skipped: skipped.parse().ok()? }))
     }
 
     /// Returns the cursor after a page of `event`.
@@ -143,221 +147,168 @@ impl NewMessage {
         [first].into_iter().chain(others).collect()
     }
 
-    fn hash(&self) -> [u8; 32] {
-        Sha256::digest(format!("{}\n{}", self.subject.trim(), self.text.trim())).into()
-    }
-}
-
-/// The organiser, as the recipients of a message see them.
-struct Author {
-    name: Option<String>,
-    reply_to: Option<String>,
-}
-
-impl Author {
-    async fn of(app: &App, event: &Event, caller: &Caller) -> Result<Self, Problem> {
-        let mut users = vec![caller.user];
-        let (name, mut reply_to) = match event.spec.organisation {
-            Some(id) => {
-                let found = find::organisation(app, id).await?.value;
-                let owners = found.members.iter().filter(|(_, role)| *role == MemberRole::Owner);
-                users.extend(owners.map(|(user, _)| *user));
-                let (name, legal) = (found.name, found.legal);
-                let is_same = legal.name.is_empty() || legal.name == name;
-                let name = if is_same { name } else { format!("{name} ({})", legal.name) };
-                (Some(name), Some(legal.email).filter(|email| !email.is_empty()))
-            }
-            None => (app.seller.lines().next().map(|name| name.trim().to_owned()), None),
-        };
-        for user in users {
-            if reply_to.is_none() {
-                reply_to = address_of(app, user).await?;
-            }
-        }
-        Ok(Self { name, reply_to })
-    }
-}
-
-/// A message, with everything that its emails have in common.
-struct Mailing<'a> {
-    message: &'a NewMessage,
-    event: &'a Event,
-    audience: Audience<'a>,
-    author: Author,
-    brand: Brand,
-    language: Language,
-}
-
-impl Mailing<'_> {
-    /// `others` has the recipient's other dates, each with the link to its tickets.
-    fn text(&self, link: &str, others: &[(Arc<Event>, String)]) -> String {
-        let spec = &self.event.spec;
-        self.language.sync_scope(|| {
-            let author = self.author.name.as_deref().unwrap_or_else(|| t!("the organiser"));
-            let origin = t!("From {0}, because you have tickets for {1}:", author, spec.name);
-            let date = time::display_long(spec.date_ms, &spec.time_zone);
-            let tickets = t!("Your tickets, to print or to show:");
-            let objection = self.author.reply_to.as_ref().map(|address| {
-                t!("\nTo answer, or to object to such messages, write to {0}.\n", address)
-            });
-
-            let mut other_dates = String::new();
-            if !others.is_empty() {
-                let lead = t!("This message also concerns your tickets for these dates:");
-                let dates =
-                    others.iter().map(|(event, link)| format!("{}\n{link}\n", date_line(event)));
-                other_dates = format!("\n{lead}\n\n{}", Vec::from_iter(dates).join("\n"));
-            }
-
-            format!(
-                "{origin}\n\n{}\n\n{}\n{date}\n{}, {}\n\n{tickets}\n{link}\n{other_dates}{}",
-                self.message.text.trim(),
-                spec.name,
-                spec.venue_name,
-                spec.city,
-                objection.unwrap_or_default()
-            )
+    async fn goal(&self, app: &App, first: &Event) -> Result<SendMessage, Problem> {
+        let run = app.fresh_attributes(first.id).await?.get(RUN)?.unwrap_or(first.id);
+        Ok(SendMessage {
+            subject: self.subject.trim().to_owned(),
+            text: self.text.trim().to_owned(),
+            run: run.0,
+            dates: self.dates(app, first.id).into_iter().map(|date| date.0).collect(),
+            organisation: first.spec.organisation.map(|id| id.0),
         })
     }
-
-    /// Returns those who get an email from this booking.
-    async fn addressees(&self, booking: BookingId) -> Result<Vec<Addressee>, Problem> {
-        let mut addressees = Vec::new();
-        for holder in self.audience.holders(booking).await? {
-            if !self.message.dry_run {
-                let other_orders = self.audience.other_orders(&holder).await?;
-                addressees.push(Addressee { holder, other_orders });
-            } else if !self.audience.has_earlier_order(&holder).await? {
-                addressees.push(Addressee { holder, other_orders: Vec::new() });
-            }
-        }
-        Ok(addressees)
-    }
-
-    /// Queues the emails to the ticket holders of a booking, and marks the booking.
-    async fn send(
-        &self,
-        app: &App,
-        booking: BookingId,
-        addressees: Vec<Addressee>,
-    ) -> Result<(), Problem> {
-        let mut emails = Vec::new();
-        for addressee in addressees {
-            emails.push(Box::pin(self.send_to(app, addressee)));
-        }
-        try_join_all(emails).await?;
-        self.audience.mark_booking(booking, self.message.subject.trim()).await
-    }
-
-    async fn send_to(&self, app: &App, addressee: Addressee) -> Result<(), Problem> {
-        let Addressee { holder, other_orders } = addressee;
-        let mut others = Vec::new();
-        for other in &other_orders {
-            others.push((app.cached_event(other.event).await?, other.link.clone()));
-        }
-        others.sort_by_key(|(event, _)| event.spec.date_ms);
-
-        // Mail clients detect duplicates by this id. It includes the booking, because each booking has its own link.
-        let Holder { booking, address, owner, link, .. } = holder;
-        let (hash, subject) = (hex::encode(self.message.hash()), self.message.subject.trim());
-        let id = hex::encode(&Sha256::digest(format!("{hash} {booking} {address}"))[..16]);
-        let email = Email {
-            dedup_key: Some(format!("message-{id}")),
-            to: address,
-            reply_to: self.author.reply_to.clone(),
-            subject: subject.to_owned(),
-            text: self.text(&link, &others),
-            ..Email::default()
-        };
-        let email = self.language.sync_scope(|| with_html(email, &self.brand, &app.public_url));
-        app.email_queue.submit_to(&app.inventory, owner, email, Priority::Bulk).await?;
-
-        for other in &other_orders {
-            self.audience.mark_holder(other, subject).await?;
-        }
-        Ok(())
-    }
 }
 
-/// The recipient of one email.
-struct Addressee {
-    holder: Holder,
-    /// The same person in the other orders that the email names.
-    other_orders: Vec<Holder>,
+fn unknown_cursor_problem() -> Problem {
+    Problem::field("cursor", "must be the nextCursor of an earlier answer")
 }
 
-/// Leaves out those whose order the email of an earlier one names. Within a batch, the marks come too late for that.
-fn drop_repeated_people(batch: &mut [(BookingId, Vec<Addressee>)]) {
-    let key = |holder: &Holder| (holder.booking, holder.address.clone());
-    let mut named = BTreeSet::new();
-    for (_, addressees) in batch {
-        addressees.retain(|addressee| !named.contains(&key(&addressee.holder)));
-        named.extend(addressees.iter().flat_map(|addressee| &addressee.other_orders).map(key));
-    }
-}
-
-async fn address_of(app: &App, user: UserId) -> Result<Option<String>, Problem> {
-    match app.inventory.person(user).await {
-        Ok(found) => Ok(Some(found.value.address().to_owned())),
-        // Users of an external identity provider have no stored address.
-        Err(Error::Refused(_)) => Ok(None),
-        Err(error) => Err(error.into()),
-    }
-}
-
-/// Emails the ticket holders of the next batch of bookings.
+/// Sends a message, reports its progress, or counts its recipients.
 pub async fn send(
     call: &Call,
     found: Answered<Event>,
     message: &NewMessage,
 ) -> Result<Progress, Problem> {
-    // The bookings record the progress. The journal only keeps the repeat of a success from writing to later buyers.
-    let call = Call { app: call.app.without_record_unless_replay(), ..call.clone() };
-    Box::pin(send_batch(&call, found, message)).await
+    let (app, first) = (&call.app, &found.value);
+    message.validate()?;
+    require_mailer(app)?;
+
+    let goal = message.goal(app, first).await?;
+    if message.dry_run {
+        return Box::pin(dry_run(call, first, message, &goal)).await;
+    }
+    if let Some((id, told)) = message.parse_progress() {
+        return Box::pin(follow(app, id, goal.subject().id, told)).await;
+    }
+
+    // A cursor that names a booking needs no treatment, since the bookings before it are marked.
+    message.parse_cursor(app, first.id)?;
+    Box::pin(begin(call, first, goal)).await
 }
 
-async fn send_batch(
-    call: &Call,
-    found: Answered<Event>,
+async fn dry_run(
+    Call { app, caller, .. }: &Call,
+    first: &Event,
     message: &NewMessage,
+    goal: &SendMessage,
 ) -> Result<Progress, Problem> {
-    let Call { app, caller, .. } = call;
-    let first = found.value.id;
-    message.validate()?;
-    let (date, after) = message.parse_cursor(app, first)?;
-    // All dates of a run have the same organisation.
-    let found = if date == first { found } else { app.inventory.event(date).await? };
-    let event = &found.value;
-    require_mailer(app)?;
-    let max = if message.dry_run { DRY_RUN_BATCH } else { SEND_BATCH };
-    let page = read_page(app, event.id, Some(BookingStatus::Confirmed), after, max).await?;
-    let all = page.bookings.len();
-    let audience = Audience { app, hash: message.hash(), dates: message.dates(app, first) };
-    let author = Author::of(app, event, caller).await?;
-    let language = email_language(app, event).await;
-    let brand = app.brand(event.spec.organisation).await;
-    let mailing = &Mailing { message, event, audience, author, brand, language };
-    let reads = stream::iter(page.bookings).map(|booking| async move {
-        Box::pin(mailing.addressees(booking.id)).await.map(|addressees| (booking.id, addressees))
-    });
-    let mut due: Vec<(BookingId, Vec<Addressee>)> =
-        reads.buffered(CONCURRENT_SENDS_MAX).try_collect().await?;
-    drop_repeated_people(&mut due);
-    due.retain(|(_, recipients)| !recipients.is_empty());
-    let sent = due.len();
-    if !message.dry_run && sent > 0 {
-        let part: Vec<u8> = due.iter().flat_map(|(booking, _)| booking.to_bytes()).collect();
-        let emails = due.iter().map(|(_, recipients)| recipients.len()).sum();
-        app.email_budget
-            .spend_on_message(&app.inventory, event, &message.hash(), &part, emails)
-            .await?;
-        let sends = stream::iter(due).map(|(booking, to)| mailing.send(app, booking, to));
-        let queued = sends.buffer_unordered(CONCURRENT_SENDS_MAX).try_collect::<()>().await;
-        queued.map_err(Problem::after_side_effect)?;
+    // All dates of a run have the same organisation, so the caller may read them.
+    let (date, after) = message.parse_cursor(app, first.id)?;
+    let event = if date == first.id { first.clone() } else { app.inventory.event(date).await?.value };
+
+    let mailing = Mailing::new(app, goal, &event, caller.user).await?;
+    let page = mailing.read(after, DRY_RUN_BOOKINGS, true).await?;
+
+    let (preview, reply_to) = (date == first.id && after == 0).then(|| mailing.preview()).unzip();
+    Ok(Progress {
+        sent: page.due(),
+        skipped: page.bookings.len() - page.due(),
+        preview,
+        reply_to: reply_to.flatten(),
+        next_cursor: message.next_cursor(app, first.id, date, page.next),
+        ..Progress::default()
+    })
+}
+
+/// Begins or joins the operation that sends a message, and reports its first progress.
+async fn begin(call: &Call, first: &Event, goal: SendMessage) -> Result<Progress, Problem> {
+    let (app, subject) = (&call.app, goal.subject());
+
+    // Before the upgrade is finalised, `start` refuses the request, which must then cost nothing.
+    if operations::is_available(app, subject.slot).await? {
+        if let Some(id) = find_operation(call, &goal).await? {
+            return follow(app, id, subject.id, Counts::default()).await;
+        }
+
+        // The first page is read here, so that a message over a limit is refused instead of delayed.
+        let unrecorded = app.without_record();
+        let mailing = Mailing::new(&unrecorded, &goal, first, call.caller.user).await?;
+        let page = mailing.read(0, STEP_BOOKINGS, false).await?;
+        if page.due() == 0 && page.next.is_none() && goal.dates.len() == 1 {
+            return Ok(Progress { skipped: page.bookings.len(), ..Progress::default() });
+        }
+        mailing.charge(&page).await?;
     }
-    let has_preview = message.dry_run && date == first && after == 0;
-    let preview = has_preview.then(|| mailing.text(&format!("{}/orders/…", app.public_url), &[]));
-    let reply_to = mailing.author.reply_to.clone().filter(|_| has_preview);
-    let next_cursor = message.next_cursor(app, first, date, page.next);
-    Ok(Progress { sent, skipped: all - sent, preview, reply_to, next_cursor })
+
+    let id = operations::start(app, Origin::of(call), goal).await?;
+    follow(app, id, subject.id, Counts::default()).await
+}
+
+/// Returns the operation of this request, or else an open one that sends the same text to all its dates.
+async fn find_operation(call: &Call, goal: &SendMessage) -> Result<Option<OperationId>, Problem> {
+    let (inventory, subject) = (&call.app.inventory, goal.subject());
+
+    let own = subject.operation_of(call.request.key());
+    if call.request.repeatable && inventory.operation(own).await?.value.is_some() {
+        return Ok(Some(own));
+    }
+
+    let filter = OperationFilter { subject: Some(subject.id), ..OperationFilter::default() };
+    let open = inventory.operations(inventory.shard_of(subject.slot), &filter).await?;
+    let Some(listed) = open.first() else { return Ok(None) };
+
+    // An operation that has finished meanwhile has no goal.
+    let found = inventory.operation(listed.id).await?.value;
+    let other = found.and_then(|it| serde_json::from_slice::<SendMessage>(&it.goal).ok());
+    let covers = |other: SendMessage| goal.dates.iter().all(|date| other.dates.contains(date));
+    Ok(other.is_some_and(covers).then_some(listed.id))
+}
+
+/// Waits a while for the end of a message, and returns what it has done beyond the counts that were `told`.
+async fn follow(
+    app: &App,
+    id: OperationId,
+    subject: u128,
+    told: Counts,
+) -> Result<Progress, Problem> {
+    let deadline = Instant::now() + WAIT_MAX;
+    let mut pause = POLL_MIN;
+
+    loop {
+        // No task of this server runs the operation while the claim is held.
+        let claim = app.operation_runner.claim(id);
+        let found = app.inventory.operation(id).await?.value;
+        let is_running_here = claim.is_none();
+        drop(claim);
+
+        let operation = found.filter(|it| it.subject == subject).ok_or_else(unknown_cursor_problem)?;
+
+        let standing = &operation.standing;
+        let was_left = !is_running_here && standing.holder == app.operation_runner.now().holder;
+        if operation.is_open() && (was_left || !standing.failure.is_empty()) {
+            let detail = "the message is held up, and goes on by itself; send the request again to get its progress";
+            let problem = Problem::new(ErrorCode::UnknownOutcome, detail);
+            return Err(problem.with("operationId", id.to_string().into()));
+        }
+
+        let is_time_up = Instant::now() >= deadline || app.is_stopping();
+        if !operation.is_open() || is_delayed(&operation) || is_time_up {
+            return Ok(progress_of(&operation, told));
+        }
+        sleep(pause).await;
+        pause = (pause * 2).min(POLL_MAX);
+    }
+}
+
+/// True if the operation waits on purpose, which it does only for its budget.
+fn is_delayed(operation: &Operation) -> bool {
+    let standing = &operation.standing;
+    operation.is_open() && standing.holder == 0 && standing.due_ms > time::now_ms()
+}
+
+fn progress_of(operation: &Operation, told: Counts) -> Progress {
+    // The state is empty until the first page is sent.
+    let Counts { sent, skipped } =
+        serde_json::from_slice(&operation.standing.state).unwrap_or_default();
+
+    let delayed = is_delayed(operation);
+    let has_more = operation.is_open() && !delayed;
+    Progress {
+        sent: sent.saturating_sub(told.sent),
+        skipped: skipped.saturating_sub(told.skipped),
+        next_cursor: has_more.then(|| format!("{}.{sent}.{skipped}", operation.id)),
+        operation_id: Some(operation.id.to_string()),
+        delayed,
+        ..Progress::default()
+    }
 }

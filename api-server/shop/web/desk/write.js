@@ -1,5 +1,5 @@
-// An email to all ticket holders of an event, or of all its dates: written, previewed, and sent with its progress shown. The server writes
-// to each booking only once, so after an interruption the same text can safely be sent again.
+// An email to all ticket holders of an event, or of all its dates: written, previewed, and sent with its progress shown. The servers send
+// it whether or not this page stays open, and write to each booking only once, so the same text can safely be sent again.
 
 import * as api from "../shared/api.js";
 import { el, fill } from "../shared/dom.js";
@@ -7,11 +7,12 @@ import { count, number } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { doing, field, form } from "../shared/ui.js";
 import { allDates } from "./all-dates.js";
+import { followOperation, refreshOperations } from "./operations.js";
 import { eventHead } from "./parts.js";
 
 export default async function write({ event: id, me, signal }) {
   const event = await api.get(`/events/${id}`);
-  // Keeps the text until it is sent to everybody, since it has to be the same when sending resumes.
+  // Keeps the text until the server has accepted it, since only the same text is recognised as a repeat.
   const kept = `rowlock.letter.${id}`;
   const before = JSON.parse(localStorage.getItem(kept) ?? "{}");
   const { others } = await allDates(event);
@@ -20,7 +21,7 @@ export default async function write({ event: id, me, signal }) {
   const about = () =>
     fill(side, el("h2", t("How it works")), el("p.soft", t("You see the email and the number of recipients before anything is sent. It names your organisation, and replies go to its email address, or else to yours. An event can have five messages a day.")));
 
-  /** Asks the server for one page after the other, and calls `step` with each. Stops when the user leaves the page. */
+  /** Asks the server for one page of a preview after the other, and calls `step` with each. Stops when the user leaves the page. */
   async function all(message, step) {
     let cursor;
     do {
@@ -39,7 +40,7 @@ export default async function write({ event: id, me, signal }) {
       had += page.skipped;
       preview ||= page.preview ?? "";
     });
-    const send = doing(t("Send to {0}", count(waiting, "order")), () => deliver(message, waiting), "main");
+    const send = doing(t("Send to {0}", count(waiting, "order")), () => deliver(message), "main");
     fill(
       side,
       el("h2", message.subject),
@@ -49,23 +50,35 @@ export default async function write({ event: id, me, signal }) {
     );
   };
 
-  async function deliver(message, waiting) {
-    let sent = 0;
-    const bar = el("progress", { max: waiting, value: 0, "aria-label": t("Sent") });
+  async function deliver(message) {
+    const bar = el("progress", { "aria-label": t("Sent") });
     const words = el("p.strong", { role: "status" });
-    const show = () => {
-      bar.value = sent;
-      words.textContent = t("{0} of {1} sent", number(sent), number(waiting));
+    const back = el("p", el("a.button", { href: `#/events/${id}/orders` }, t("Back to the orders")));
+    const showDelay = () => fill(side, el("h2", t("Sending")), el("p", t("Today's limit of emails is reached. The rest is sent by itself when the limit allows it.")), back);
+    const show = ({ status, progress: { done, total } }) => {
+      if (status === "WAITING") return showDelay();
+      if (total === 0) return;
+      Object.assign(bar, { max: total, value: done });
+      words.textContent = t("{0} of {1} done", number(done), number(total));
     };
-    fill(side, el("h2", t("Sending")), bar, words, el("p.small.soft", t("Keep this page open. If it is cut off, send the same text again: nobody gets it twice.")));
-    show();
-    await all(message, (page) => {
-      sent += page.sent;
-      show();
-    });
-    if (signal.aborted) return;
+
+    // The preview stays until the server has accepted the message, so that a refusal leaves its button in place.
+    let { sent, operationId, nextCursor, delayed } = await api.post(`/events/${id}/messages`, message);
     localStorage.removeItem(kept);
-    fill(side, el("h2", t("Sent")), el("p", t("Sent to {0}.", count(sent, "order"))), el("p", el("a.button", { href: `#/events/${id}/orders` }, t("Back to the orders"))));
+    if (delayed) {
+      refreshOperations();
+      return showDelay();
+    }
+
+    if (nextCursor) {
+      fill(side, el("h2", t("Sending")), bar, words, el("p.small.soft", t("You can close this page. The message is sent all the same.")));
+      const finished = await followOperation(operationId, show, signal).catch((problem) => {
+        if (!signal.aborted) throw problem;
+      });
+      if (!finished) return;
+      sent = finished.outcome.sent;
+    }
+    fill(side, el("h2", t("Sent")), el("p", t("Sent to {0}.", count(sent, "order"))), back);
   }
 
   const letter = form(

@@ -123,7 +123,7 @@ async fn server_keeps_the_budget_of_emails_itself_while_the_cluster_cannot_count
     };
 
     submit(1).await.unwrap();
-    // This email would have to wait, and the server has no folder to keep it in.
+    // This email would have to wait, and the cluster does not take it.
     submit(1).await.unwrap_err();
     submit(2).await.unwrap();
 

@@ -1,6 +1,7 @@
 //! Emails and SMS: when they are sent, and how.
 
 mod mailings;
+mod message_operations;
 mod messages;
 mod notify;
 mod one_email;
