@@ -29,6 +29,8 @@ pub struct Details {
     pub(super) other_users: Vec<UserId>,
     /// Says whether the buyer of a cancelled or refunded date keeps valid access to the coming dates.
     pub(super) kept: Option<Kept>,
+    /// True if the chargebacks of other dates were deducted from the refund just now.
+    pub(super) is_refund_deducted: bool,
     /// The places that transfers could not give new codes, because their visitors have stepped out.
     pub(super) stepped_out: Vec<u32>,
 }

@@ -18,6 +18,7 @@
 //! - An address or number is refused permanently: it is skipped. `email_queue` retries deferred emails without
 //!   delaying other users.
 //! - An organisation's budget of emails is used up: what its staff cause waits in the queue, where repeats are merged.
+//!   Without room there, a mailing stays in the feed, and an email about one order is sent despite the budget.
 //! - A ticket was sent on, returned or withheld since the change: address and codes come from one read of the booking,
 //!   so an email has only codes that were its recipient's at that moment.
 //! - A refund is slow or fails: the email of a cancellation or a move promises it at once, and never waits for it. A
@@ -33,15 +34,15 @@ pub mod details;
 pub(crate) mod holders;
 mod lanes;
 pub mod lookups;
+pub(crate) mod mailing;
 mod moves;
-mod new_codes;
 mod new_date;
 pub mod notice;
 mod notifier;
 mod people;
 pub(crate) mod purchases;
 mod queued;
-mod renamed_seats;
+pub(crate) mod renamed_seats;
 pub(crate) mod renewals;
 mod resend;
 mod sending;
@@ -66,8 +67,9 @@ pub use self::lanes::{FINISH_TIME_MAX, Lanes};
 pub use self::notifier::{Notifier, Transport};
 #[doc(hidden)]
 pub use self::queued::send_queued;
-use self::queued::{queue_places, run_queue};
-pub use self::resend::{send_approved_tickets, send_tickets_again};
+use self::queued::run_queue;
+pub use self::resend::send_approved_tickets;
+pub(crate) use self::resend::{ResendTickets, send_tickets_again};
 use crate::app::supervisor::supervise;
 use crate::app::{App, fleet};
 
@@ -103,9 +105,14 @@ pub fn start(app: &App, transports: &[Transport], stop: &CancellationToken) -> J
     let (own, stopped) = (app.clone(), stop.clone().cancelled_owned());
     loops.spawn(stopped.map(move |()| own.email_queue.stop()));
 
-    for place in queue_places(app).filter(|_| app.mailer.is_configured()) {
+    let own = app.clone();
+    let import = async move { own.email_queue.keep_importing(&own.inventory).await };
+    loops.spawn(stop.clone().run_until_cancelled_owned(import.boxed()).map(drop));
+
+    let shards = (0..app.inventory.shard_count()).map(ShardId);
+    for shard in shards.filter(|_| app.mailer.is_configured()) {
         let (own, stop) = (app.clone(), stop.clone());
-        let run = move |_| run_queue(own.clone(), place, stop.clone()).boxed();
+        let run = move |_| run_queue(own.clone(), shard, stop.clone()).boxed();
         loops.spawn(supervise(app.clone(), "email-queue", run));
     }
 

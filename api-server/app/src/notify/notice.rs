@@ -206,7 +206,9 @@ impl Notice {
         let key = match self.trigger {
             Trigger::Rescheduled(_) => merged("date"),
             // It says that the codes stay, so it must not replace news of new ones.
-            Trigger::Changed(TicketChange::Renamed { .. }) => merged("renamed"),
+            Trigger::Changed(TicketChange::Renamed { .. }) if self.other_notices.is_empty() => {
+                merged("renamed")
+            }
             // Later tickets must not replace the news of a refund.
             trigger @ Trigger::Changed(TicketChange::Exchanged { refund: Some(_), .. }) => {
                 trigger.dedup_key(order, self.recipient)
@@ -269,7 +271,9 @@ impl Notice {
         }
 
         let Self { trigger, recipient, by, .. } = *self;
+        let trigger = trigger.once_paid(order);
         let deducted = Box::pin(deduct_chargebacks(app, order, trigger)).await;
+        let is_refund_deducted = deducted.is_some();
         let order = deducted.as_deref().unwrap_or(order);
 
         let (to, can_sign_in) = self.address(app, order).await?;
@@ -331,6 +335,7 @@ impl Notice {
             Box::pin(Details::read(app, (order, event), (trigger, by), (recipient, &to))).await?;
         let other_dates = other_dates.into_iter().map(|date| date.event).collect();
         let details = Details { other_dates, other_users: person.other_users, ..details };
+        let details = Details { is_refund_deducted, ..details };
         let bill = Bill::of_printer(app, &printer).await;
         let language = order_language(app, event, order, attributes_of(order)).await;
         let (renderer, app, order) = (app, app.clone(), order.clone());

@@ -21,9 +21,8 @@ use super::booking_locks::BookingLocks;
 use super::bookmarks::Bookmarks;
 use super::notice::{Notice, read_order};
 use super::sent_keys::SentKeys;
-use super::ticket_change::TicketChange;
 use super::trigger::{Batch, Cause, Trigger};
-use super::{moves, new_codes, stopping};
+use super::{moves, stopping};
 use crate::access::sold_by;
 use crate::app::{App, feed_gaps};
 use crate::delivery::email_queue::Priority;
@@ -243,7 +242,7 @@ impl Notifier {
         self.notify_order(order, &event, trigger, by).await
     }
 
-    /// Like [`Self::notify`], for a change in the feed. One request can cause several, which share an email.
+    /// Like [`Self::notify`], for a change in the feed.
     async fn notify_change(
         &self,
         id: BookingId,
@@ -251,11 +250,6 @@ impl Notifier {
         cause: Cause,
     ) -> Result<(), Error> {
         let is_email = matches!(self.transport, Transport::Email);
-        if is_email && let Trigger::Changed(TicketChange::Renewed { holder, request, .. }) = trigger
-        {
-            let wait = new_codes::wait_for_last_ticket(&self.app, id, (holder, request), cause);
-            Box::pin(wait).await?;
-        }
 
         let _lock = self.locks.lock(id).await;
         let Some((order, event)) = read_order(&self.app, id).await? else { return Ok(()) };
@@ -268,6 +262,7 @@ impl Notifier {
         if is_email && trigger == Trigger::Sold && order.incoming_move().is_some() {
             return Box::pin(self.notify_move(&order, &event, cause.by)).await;
         }
+        let trigger = trigger.once_paid(&order);
         self.notify_order(order, &event, trigger, cause.by).await
     }
 

@@ -7,7 +7,7 @@ use std::fmt::Display;
 use api_domain::movements::{self, Refund, is_voided_by, lifted_at, standing_chargebacks};
 use api_domain::moves::{RefundKind, moved_to, refund_kind};
 use api_domain::owner::{Owner, StoredOrder};
-use api_domain::purchase::is_part_key;
+use api_domain::purchase::{has_links, is_part_key};
 use api_domain::ticket::{Ticket, are_tickets_withheld, last_holder};
 use rowlock_client::budgets::DAY_MS;
 use rowlock_client::ledger::Ledger;
@@ -187,8 +187,10 @@ impl Batch {
                 let skipped = PassedOver { event: *event, entry, user };
                 batch.passed_over.insert(skipped, change.revision);
             }
+            // The change of a hall announces its parts itself.
             if let ChangeKind::EventChanged { event, .. } = change.kind
                 && change.command == plan_changes::COMMAND
+                && !change.key.is_some_and(is_part_key)
             {
                 batch.plans.insert(event, change.revision);
             }
@@ -347,7 +349,18 @@ impl Trigger {
             && self.refund_kind(booking, ledger) == Some(RefundKind::Cancellation)
     }
 
-    /// True if an API server has promptly paid a refund that the email of a cancellation or a move announces.
+    /// Returns the trigger about a refund's payment, if the provider has paid it before its first email is written.
+    pub(super) fn once_paid(self, order: &StoredOrder) -> Self {
+        let Self::Refunded { refund, .. } = self else { return self };
+        let parts = self.refund_parts(order);
+        let is_paid = parts.first().is_some_and(|first| first.amount > 0 && !first.is_at_desk())
+            && parts.iter().all(|part| !part.is_owed());
+
+        let is_requested = self.refund_kind(order, &order.ledger).is_some_and(is_requested);
+        if is_paid && is_requested { Self::PaidBack { refund } } else { self }
+    }
+
+    /// True if an API server has promptly paid a refund that the email about its decision announces.
     pub(super) fn is_promised_payment(self, order: &StoredOrder, cause: Cause) -> bool {
         let paid = self.refund(order).filter(|_| matches!(self, Self::PaidBack { .. }));
         let Some(refund) = paid else { return false };
@@ -360,7 +373,9 @@ impl Trigger {
                 let new = refund.counterpart(ledger);
                 moved_to(order, ledger).iter().any(|link| Some(link.order) == new)
             }
-            _ => false,
+            // The email with the new seats names the refund, unless it is about several dates.
+            RefundKind::Exchange => !has_links(order, ledger),
+            kind => is_requested(kind),
         };
         let is_prompt = cause.at_ms.saturating_sub(refund.decided_ms) <= PROMPT_REFUND_MS_MAX;
         is_promised && is_prompt && cause.by == CLUSTER && !refund.is_at_desk()
@@ -386,6 +401,7 @@ impl Trigger {
             Self::Resent { .. } | Self::Offered if is_open_renewal(order) => true,
             Self::Resent { .. } | Self::Changed(_) | Self::Received { .. } => is_sold,
             Self::Offered => order.state == BookingState::Held && ledger.season.is_none(),
+            Self::Refunded { .. } if self.once_paid(order) != self => true,
             Self::Refunded { .. } => {
                 let parts = self.refund_parts(order);
                 // Any other refund that is paid by now gets only the email that says so.
@@ -471,6 +487,18 @@ fn has_completed_price(order: &Booking, hash: u64) -> bool {
         standing_chargebacks(order).position(|it| hash64(it.order.reference.as_bytes()) == hash);
     let voids = |count: usize| is_voided_by(order, standing_chargebacks(order).take(count));
     position.is_some_and(|earlier| !voids(earlier) && voids(earlier + 1))
+}
+
+/// True for the refunds that staff or a buyer ask for.
+const fn is_requested(kind: RefundKind) -> bool {
+    matches!(
+        kind,
+        RefundKind::Places
+            | RefundKind::Amount
+            | RefundKind::Return
+            | RefundKind::Exchange
+            | RefundKind::Rejection
+    )
 }
 
 /// True if the refund paid for the new order of a move.

@@ -186,6 +186,15 @@ impl Notification<'_> {
 
     /// Says what happens to each part of the refund; empty if no money goes anywhere.
     fn money_back(&self) -> String {
+        // The chargebacks of other dates may still lower the refund, so an amount could be too large.
+        if matches!(self.trigger, Trigger::Refunded { .. })
+            && !self.details.is_refund_deducted
+            && has_links(self.booking, self.ledger)
+            && let Some(caveat) = chargeback_caveat(self.booking)
+        {
+            return paragraph(&[t!("Your order shows what you get back."), &caveat]);
+        }
+
         let amount = |minor: u64| money::display(minor, &self.booking.currency);
         let mut sentences = Vec::new();
         for part in self.trigger.refund_parts(self.booking) {

@@ -1,7 +1,10 @@
 //! Emails the holders of seats that a change of the plan has renamed.
 //!
 //! The feed does not name the old map, so an attribute of the event does. It is advanced after the last email: a server
-//! that takes over sends the same emails again, with the same Message-IDs.
+//! that takes over sends the same emails again, with the same Message-IDs. A change of several dates is announced by
+//! `hall` instead.
+
+pub(crate) mod hall;
 
 use std::collections::BTreeSet;
 
@@ -24,25 +27,16 @@ use super::trigger::Trigger;
 use super::{NOBODY, Notifier, PAGE_BOOKINGS, Transport, none_if_missing};
 use crate::access::booking_pages::read_orders;
 use crate::access::find::optional;
+use crate::app::App;
 
 impl Notifier {
     pub(super) async fn notify_renamed(&self, id: EventId, revision: u64) -> Result<(), Error> {
         let (Transport::Email, app) = (&self.transport, &self.app) else { return Ok(()) };
         let Some(event) = none_if_missing(app.inventory.event(id).await)? else { return Ok(()) };
-        // An error would hold up all later mailings of the shard.
-        let announced = app.fresh_attributes(id).await?.get_or_log(ANNOUNCED_MAP);
-        let Some(announced) = announced.filter(|it| *it != event.spec.map) else { return Ok(()) };
-        match optional(app.layout(id.slot(), announced).await)? {
-            Some(before) => {
-                let seats = renamed_seats(&before.map, &app.layout_of(&event).await?.map);
-                self.notify_holders(&event, &seats, revision).await?;
-            }
-            None => {
-                tracing::warn!(event = %id, "renamed seats are not announced: the earlier map is gone")
-            }
-        }
-        let patch = Patch::default().set(ANNOUNCED_MAP, event.spec.map);
-        optional(app.set_attributes(id, patch, CLUSTER, request_key()).await).map(drop)
+        let Some(seats) = unannounced_seats(app, &event).await? else { return Ok(()) };
+
+        self.notify_holders(&event, &seats, revision).await?;
+        set_announced(app, &event).await
     }
 
     async fn notify_holders(
@@ -86,6 +80,24 @@ impl Notifier {
         }
         run_in_turn(tasks).await
     }
+}
+
+/// Returns the seats that were renamed since the last announcement; `None` if the event's map is the announced one.
+async fn unannounced_seats(app: &App, event: &Event) -> Result<Option<BTreeSet<u32>>, Error> {
+    // An error would hold up all later mailings of the shard.
+    let announced = app.fresh_attributes(event.id).await?.get_or_log(ANNOUNCED_MAP);
+    let Some(announced) = announced.filter(|it| *it != event.spec.map) else { return Ok(None) };
+
+    let Some(before) = optional(app.layout(event.id.slot(), announced).await)? else {
+        tracing::warn!(event = %event.id, "renamed seats are not announced: the earlier map is gone");
+        return Ok(Some(BTreeSet::new()));
+    };
+    Ok(Some(renamed_seats(&before.map, &app.layout_of(event).await?.map)))
+}
+
+async fn set_announced(app: &App, event: &Event) -> Result<(), Error> {
+    let patch = Patch::default().set(ANNOUNCED_MAP, event.spec.map);
+    optional(app.set_attributes(event.id, patch, CLUSTER, request_key()).await).map(drop)
 }
 
 /// Returns the users who have a valid ticket of the order for one of these seats.
