@@ -43,8 +43,10 @@ def theatre_goes_on(session: Session) -> Iterator[Finding]:
     yield from expect("a ticket that is taken back", taken["status"], "VALID")
     rest = session.post(known["reduced"] + "/refund", "director", {"reason": "after the update"})
     yield from expect("all refunds", round(sum(it["amount"] for it in rest["refunds"]), 2), rest["paidAmount"])
-    applied = session.post(f"/events/{known['runDate']}/dates/apply", "director", {"parts": ["prices"]})
-    yield from expect("a change of the run", [it["result"] for it in applied["dates"]], ["APPLIED"] * 2)
+    to_all_dates, change = f"/events/{known['runDate']}/dates/apply", {"parts": ["prices"]}
+    if not session.waits_for_upgrade("POST", to_all_dates, "director", change):
+        applied = session.post(to_all_dates, "director", change)
+        yield from expect("a change of the run", [it["result"] for it in applied["dates"]], ["APPLIED"] * 2)
     session.put(f"/events/{known['endedByTheClock']}/sale-end", "director", {"saleEndDate": None})
     yield from expect("a reopened sale", session.buy(known["endedByTheClock"], "friend", 1)["status"], "CONFIRMED")
 

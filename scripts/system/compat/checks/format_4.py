@@ -28,10 +28,14 @@ def orchestras_codes_and_cards_admit_once(session: Session) -> Iterator[Finding]
 
 def replaced_card_is_replaced_again(session: Session) -> Iterator[Finding]:
     old = session.known["followingCard"]
-    session.bearers["new link"] = session.post(old["booking"] + "/new-codes", "regular")["orderToken"]
-    (new,) = session.get(old["booking"] + "/season", "new link")["cards"]
+    if session.waits_for_upgrade("POST", old["booking"] + "/new-codes", "regular"):
+        scans = [("the card that was not replaced", old, 200)]
+    else:
+        session.bearers["new link"] = session.post(old["booking"] + "/new-codes", "regular")["orderToken"]
+        (new,) = session.get(old["booking"] + "/season", "new link")["cards"]
+        scans = [("the old card", old, 409), ("the new card", new, 200)]
 
-    for what, card, status in [("the old card", old, 409), ("the new card", new, 200)]:
+    for what, card, status in scans:
         scan = {"code": card["code"], "door": "Foyer", "eventId": old["event"]}
         found = session.ask("POST", "/tickets/redeem", MANAGER, scan).status
         yield from expect(f"the scan of {what} on the date of a move", found, status)

@@ -6,9 +6,10 @@ from collections.abc import Iterator
 from functools import partial
 
 from harness.api import Api
+from harness.errors import Failure
 from harness.playground import Playground
 from harness.timing import MARGIN, read_until
-from harness.values import JsonObject
+from harness.values import Json, JsonObject, short
 
 from compat.answers import replay
 from compat.compare import Finding
@@ -21,6 +22,8 @@ FOLLOWS_FEEDS = re.compile(r"/events/search|/events(\?|$)|/users/me/(guest-)?boo
 # All other answers must be right at once.
 HAS_STAFF_VIEW = re.compile(r"/(events/[^/?]+(/dates)?|bookings/[^/?]+)(\?|$)")
 STAFF_VIEW_SECONDS = 20
+# Below this cluster version, servers refuse the changes of several records that the changelog lists.
+OPERATIONS_VERSION = 5
 
 
 class Session(Api):
@@ -43,6 +46,20 @@ class Session(Api):
             self.report.expired += 1
             return False
         self.report.compared += 1
+        return True
+
+    def has_operations(self) -> bool:
+        return bool(self.playground.rowctl("upgrade", "status")["cluster_version"] >= OPERATIONS_VERSION)
+
+    def waits_for_upgrade(self, method: str, path: str, who: str, body: Json = None) -> bool:
+        """Returns false if the cluster can make a change of several records. Otherwise it must refuse this request."""
+        if self.has_operations():
+            return False
+
+        answer = self.ask(method, path, who, body)
+        self.report.compared += 1
+        if answer.status != 409 or answer.body["code"] != "upgrade-not-finalized":
+            raise Failure(f"{method} {path} should wait for the upgrade, and got {answer.status} {short(answer.body)}")
         return True
 
     def staff_view_deadline(self, method: str, path: str, who: str | None) -> float:

@@ -16,7 +16,11 @@ ORDER_LINK = re.compile(r"/orders/([\w.-]*[\w-])")
 
 
 class Operations(Observer):
-    """`date` is always that of the booking which the request names."""
+    """`date` is always that of the booking which the request names.
+
+    Before finalising, a change of several bookings must be refused, and leave all as it was. Seats are then refunded or
+    exchanged date by date, as the desk would do it.
+    """
 
     # Requests.
 
@@ -30,6 +34,20 @@ class Operations(Observer):
         self.last_operation = f"{method} {route} on date {date}"
         path = self.purchase.dates[date].path + route
         return self.session.accepted(method, path, who or self.purchase.staff, body).body
+
+    def waits(self, method: str, date: int, route: str, body: Json = None, who: str | None = None) -> bool:
+        """Returns true if a change has to wait for the upgrade, after checking that its refusal has changed nothing."""
+        path = self.purchase.dates[date].path + route
+        if not self.session.waits_for_upgrade(method, path, who or self.purchase.staff, body):
+            return False
+
+        self.last_operation = f"the refused {method} {route} on date {date}"
+        self.check_door()
+        self.check_links()
+        return True
+
+    def has_several_dates(self) -> bool:
+        return len(self.purchase.dates) > 1
 
     def seat_id(self, event: str, seat: str) -> str:
         seats = self.session.get(f"/events/{event}/seats", self.purchase.staff)["seats"]
@@ -139,24 +157,38 @@ class Operations(Observer):
         self.purchase.end_links()
 
     def new_codes(self, date: int, who: str | None = None) -> None:
+        if self.has_several_dates() and self.waits("POST", date, "/new-codes", who=who or self.buyer(date)):
+            return
+
         emails = self.count_emails(self.purchase.address)
         self.change("POST", date, "/new-codes", who=who or self.buyer(date))
 
+        # The codes of friends end too, once the upgrade is finalised.
+        if self.session.has_operations():
+            for ticket in self.purchase.tickets:
+                self.purchase.end_code(ticket)
         self.end_access()
         self.receive_tickets(emails)
 
     def set_address(self, date: int, address: str) -> None:
         """Corrects the buyer's address, or enters their first one, which keeps the codes."""
+        buyer = {"name": NAME, "email": address}
+        if self.has_several_dates() and self.waits("PUT", date, "/buyer", buyer):
+            self.check_address()
+            return
+
         emails = self.count_emails(self.purchase.address, address)
-        self.change("PUT", date, "/buyer", {"name": NAME, "email": address})
+        self.change("PUT", date, "/buyer", buyer)
 
         if self.purchase.address:
             self.end_access()
         self.purchase.address = address
         self.receive_tickets(emails)
+        self.check_address()
 
-        shown = [booking["buyer"].get("email") for booking in self.staff_views()]
-        self.require("the address on each date", shown, [address] * len(shown))
+    def check_address(self) -> None:
+        shown = [booking.get("buyer", {}).get("email") for booking in self.staff_views()]
+        self.require("the address on each date", shown, [self.purchase.address] * len(shown))
 
     def check_export(self, date: int) -> None:
         """An account's export has its other purchases too."""
@@ -166,6 +198,10 @@ class Operations(Observer):
 
     def erase(self, date: int, who: str | None = None) -> None:
         """Deletes the buyer's details, which ends their links and leaves their tickets valid."""
+        if self.has_several_dates() and self.waits("DELETE", date, "/buyer", who=who or self.buyer(date)):
+            self.check_address()
+            return
+
         self.change("DELETE", date, "/buyer", who=who or self.buyer(date))
         self.purchase.end_links()
 
@@ -183,6 +219,11 @@ class Operations(Observer):
     def reseat(self, date: int, old: str, new: str, remaining: bool = False) -> None:
         event = self.purchase.dates[date].event
         wish = {"give": [self.seat_id(event, old)], "seatIds": [self.seat_id(event, new)]}
+        if remaining and self.waits("POST", date, "/exchange", wish | {"dates": "remaining"}):
+            for each in sorted({ticket.date for ticket in self.purchase.tickets if ticket.seat == old}):
+                self.reseat(each, old, new)
+            return
+
         self.change("POST", date, "/exchange", wish | ({"dates": "remaining"} if remaining else {}))
 
         for ticket in self.purchase.tickets:
@@ -214,6 +255,11 @@ class Operations(Observer):
         request: JsonObject = {"reason": "after the update"} | ({"dates": "remaining"} if remaining else {})
         if seat:
             request["seatIds"] = [self.seat_id(self.purchase.dates[date].event, seat)]
+        if remaining and self.waits("POST", date, "/refund", request):
+            for ticket in [ticket for ticket in self.purchase.tickets if seat in (None, ticket.seat)]:
+                self.refund(ticket.date, ticket.seat)
+            return
+
         self.change("POST", date, "/refund", request)
 
         for ticket in list(self.purchase.tickets):

@@ -5,6 +5,7 @@ from collections.abc import Callable
 from typing import TypeAlias
 
 from harness import slices
+from harness.timing import wait_for
 
 from compat.checks.purchases.operations import Operations
 from compat.checks.purchases.recorded import Recorded
@@ -94,12 +95,16 @@ def two_dates_at_the_desk(session: Session, recorded: Recorded) -> None:
     sale.set_address(0, "walk-in.mistyped@people.example")
     sale.set_address(1, "walk-in@people.example")
     sale.new_codes(0, who="director")
-    sale.check_export(1)
+
+    # Before finalising, the sale has got no buyer.
+    if sale.purchase.address:
+        sale.check_export(1)
 
     # The first exchange gives both dates the same seat.
     sale.reseat(1, "1/1", "1/3")
     sale.reseat(0, "1/3", "2/1", remaining=True)
-    sale.erase(1, who="director")
+    if sale.purchase.address:
+        sale.erase(1, who="director")
 
     sale.refund(0, remaining=True)
     sale.pay_out()
@@ -141,7 +146,14 @@ def deleted_account(session: Session, recorded: Recorded) -> None:
     order.purchase.remove(order.purchase.ticket(1, "1/2"))
     order.open()
 
-    session.delete("/users/me", "subscriber", {"password": session.callers["subscriber"]["password"]})
+    confirmation = {"password": session.callers["subscriber"]["password"]}
+    if session.waits_for_upgrade("DELETE", "/users/me", "subscriber", confirmation):
+        order.last_operation = "the refused deletion of the account"
+        order.check_address()
+        order.check_door()
+        return
+
+    session.delete("/users/me", "subscriber", confirmation)
     others = [Operations(session, purchase) for purchase in (recorded.season(), recorded.two_dates_with_move())]
     for erased in (order, *others):
         erased.last_operation = "the deletion of the account"
@@ -201,18 +213,30 @@ def exchanged_order(session: Session, recorded: Recorded) -> None:
 def tickets_with_friends(session: Session, recorded: Recorded) -> None:
     order = Operations(session, recorded.sent())
 
-    def check_friends_link(codes: list[str | None]) -> None:
-        shown = session.get(recorded.ticket_link())["tickets"]
-        order.require("the list of codes behind a friend's link", [ticket["code"] for ticket in shown], codes)
+    mailed, link = order.purchase.ticket(0, "1/2"), recorded.ticket_link()
+
+    def codes_behind(path: str) -> list[str]:
+        return [ticket["code"] for ticket in session.get(path)["tickets"]]
 
     order.open()
+    (friend,) = [ticket["sentTo"] for ticket in order.staff_views()[0]["tickets"] if "sentTo" in ticket]
+    earlier_emails = order.count_emails(friend)[friend]
     order.new_codes(0)
-    check_friends_link([order.purchase.ticket(0, "1/2").code])
+
+    # Once the upgrade is finalised, the friend's link ends with their code, and an email brings the new one.
+    if session.has_operations():
+        order.require("the list of codes behind a friend's old link", codes_behind(link), [])
+        wait_for("the email to a friend", lambda: len(session.playground.emails(friend)) > earlier_emails)
+
+        link = "/ticket-links/" + session.playground.mailed(friend, r"/t/([^\s/?#]+)")
+        (mailed.code,) = codes_behind(link)
+        order.check_door()
+    order.require("the list of codes behind a friend's link", codes_behind(link), [mailed.code])
 
     # Four of the six tickets are unused.
     order.refund(0, remaining=True)
     order.check_returned(recorded.paid_minor(order.purchase) * 4 // 6)
-    check_friends_link([])
+    order.require("the list of codes behind a friend's link", codes_behind(link), [])
 
 
 def imported_order(session: Session, recorded: Recorded) -> None:
