@@ -4,6 +4,7 @@
 use api_app::tokens::Role;
 use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue, Method, Request, header};
+use rowlock_core::RecordKey;
 use rowlock_testing::slices;
 use serde_json::{Value, json};
 
@@ -298,7 +299,9 @@ async fn send_bad_requests(seed: u64) {
         let Some(request) = bad.request() else { continue };
         let before = world.server.cluster.records().await;
         let reply = world.server.raw(request).await;
-        let changed = !world.server.cluster.changed_since(&before).await.is_empty();
+        // An operation that refuses its request leaves its own record, which is not a part of the shop's data.
+        let keys = world.server.cluster.changed_since(&before).await;
+        let changed = keys.iter().any(|key| !matches!(key, RecordKey::Operation(..)));
         (sent, refused) = (sent + 1, refused + usize::from(reply.status.as_u16() >= 400));
         if let Some(complaint) = complaint(&bad, &reply, changed) {
             let body = String::from_utf8_lossy(&bad.body);
