@@ -61,9 +61,14 @@ impl People {
         owners.map(|(person, _)| *person)
     }
 
-    /// The stranger gets all that the buyer has received so far.
-    pub fn lose_credentials(&mut self) {
-        for credential in self.received.remove(&Person::Buyer).unwrap_or_default() {
+    /// New codes end every code and link so far, so it must do no harm that the stranger gets them all.
+    pub fn end_all_credentials(&mut self) {
+        self.give_to_stranger(Person::Buyer);
+        self.give_to_stranger(Person::Friend);
+    }
+
+    fn give_to_stranger(&mut self, loser: Person) {
+        for credential in self.received.remove(&loser).unwrap_or_default() {
             self.receive(Person::Stranger, credential);
         }
     }
@@ -71,7 +76,7 @@ impl People {
     /// The buyer's address, if there was one, turns out to be the stranger's.
     pub fn correct_address(&mut self, address: &str) {
         if self.buyer_has_address() {
-            self.lose_credentials();
+            self.give_to_stranger(Person::Buyer);
         }
 
         self.readers.retain(|_, reader| *reader != Person::Buyer);

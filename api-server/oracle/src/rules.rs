@@ -35,7 +35,7 @@ pub enum Rule {
     Retention,
     /// Next year's list changes only on purpose.
     Subscribers,
-    /// Without faults, each person gets at most one email for a change.
+    /// Each person gets at most one email for a change, even if it is interrupted.
     EmailCount,
     /// An email that replaces the buyer's tickets has a link for every night.
     EmailLinks,

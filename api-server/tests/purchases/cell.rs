@@ -104,10 +104,12 @@ dimension! {
         Used,
         /// The visitor of seat 2 came in and was checked out, so their code admits again.
         SteppedOut,
+        /// The visitor of seat 2 is inside during the operation, and is checked out afterwards.
+        Inside,
         /// The first night was 38 days ago.
         Archived,
         Sent,
-        /// A friend has both tickets of one night, and seat 1 of the next.
+        /// A friend has both tickets of one night, and seat 1 of the next if there is one.
         AllSent,
         TakenBack,
         /// The buyer has asked for new codes before.

@@ -1,13 +1,13 @@
 //! Interrupts a request after some of its commands, and recovers from that.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::time::Duration;
 
-use api_app::orders::pending_changes;
 use api_testing::transcript::Reply;
 use axum::http::StatusCode;
+use rowlock_client::operations::{OperationFilter, OperationId};
 use rowlock_client::transport::{Broken, Carried, Feed, Status, Transport};
 use rowlock_proto::{ShardId, v1};
 use rowlock_testkit::node::LocalNode;
@@ -32,6 +32,8 @@ impl Interruption {
         report: &mut Report,
     ) -> Reply {
         let transport = &server.transport;
+        let earlier = operations(server).await;
+
         transport.commands_left.store(self.after_commands, SeqCst);
         let mut reply = server.send(request).await;
         transport.commands_left.store(u64::MAX, SeqCst);
@@ -49,14 +51,22 @@ impl Interruption {
             // Nobody repeats a request that has succeeded.
             _ if reply.status.is_success() => false,
             Recovery::Repeat => true,
-            // If no command has arrived, nothing was decided, and nothing is left to finish.
-            Recovery::NoRepeat => !has_pending_change(server).await,
+            // Until its operation is stored, a request has changed nothing, so there would be nothing to judge.
+            Recovery::NoRepeat => operations(server).await.is_subset(&earlier),
         };
         if is_repeated {
-            return server.send(request).await;
+            report.log.push("repeated".to_owned());
+            let repeated = server.send(request).await;
+
+            // An erasure ends the link that asked for it, so its repeat can come too late to be let in.
+            let has_ended_own_link =
+                request.route == "DELETE /bookings/{}/buyer" && repeated.status == StatusCode::UNAUTHORIZED;
+            if !has_ended_own_link {
+                return repeated;
+            }
         }
 
-        finish_in_background(server).await;
+        server.finish_operations().await;
         if !reply.status.is_success() {
             // The rules are checked as after a success, which the caller never saw.
             reply.status = StatusCode::OK;
@@ -65,27 +75,17 @@ impl Interruption {
     }
 }
 
-async fn has_pending_change(server: &Server) -> bool {
+/// Returns all operations that are open or finished.
+async fn operations(server: &Server) -> BTreeSet<OperationId> {
     let inventory = &server.app.inventory;
-    for shard in (0..inventory.shard_count()).map(ShardId) {
-        if !inventory.pending_changes(shard).await.unwrap().value.is_empty() {
-            return true;
-        }
-    }
-    false
-}
+    let filter = OperationFilter { with_finished: true, ..OperationFilter::default() };
 
-/// Runs the background work until it has heard of the pending change from the feed, and finished it.
-async fn finish_in_background(server: &Server) {
-    let finishing = async {
-        while has_pending_change(server).await {
-            pending_changes::round(&server.app, Duration::from_secs(60)).await;
-            tokio::task::yield_now().await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), finishing)
-        .await
-        .expect("the change stays pending");
+    let mut ids = BTreeSet::new();
+    for shard in (0..inventory.shard_count()).map(ShardId) {
+        let found = inventory.operations(shard, &filter).await.unwrap();
+        ids.extend(found.iter().map(|operation| operation.id));
+    }
+    ids
 }
 
 /// A transport that fails all commands once a number of them have passed.
@@ -99,6 +99,11 @@ pub(crate) struct FailingTransport {
 impl FailingTransport {
     pub(crate) fn new(node: Arc<LocalNode>) -> Self {
         Self { node, commands_left: u64::MAX.into(), has_failed: false.into() }
+    }
+
+    /// Returns a number that changes with each command.
+    pub(crate) fn commands_left(&self) -> u64 {
+        self.commands_left.load(SeqCst)
     }
 }
 

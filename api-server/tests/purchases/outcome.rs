@@ -1,7 +1,7 @@
 //! Gives each cell an outcome, or a reason why it is excluded. A new variant does not compile until it has one.
 
 use crate::cell::Operation::*;
-use crate::cell::{Cell, Channel, Entry, Product, Recovery, State};
+use crate::cell::{Cell, Channel, Entry, Product, State};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
@@ -58,6 +58,7 @@ fn check_state(cell: Cell) -> Result<(), Exclusion> {
             )
         }
         _ if cell.is_open_renewal() => Err("an open renewal has no tickets yet"),
+        State::AllSent if cell.operation == NewCodes => require_link(cell),
         State::Archived | State::AllSent if cell.is_single() => {
             Err("the buyer would have no ticket left")
         }
@@ -68,6 +69,10 @@ fn check_state(cell: Cell) -> Result<(), Exclusion> {
         State::SteppedOut => exclude_if(
             !matches!(cell.operation, CorrectAddress | NewCodes | Resend),
             "the oracle can't tell such a ticket from an unused one, so it judges only the codes",
+        ),
+        State::Inside => exclude_if(
+            !matches!(cell.operation, CorrectAddress | NewCodes),
+            "it differs from a used ticket only if its code is replaced",
         ),
         State::Used
         | State::Archived
@@ -99,6 +104,9 @@ fn check_operation(cell: Cell) -> Result<(), Exclusion> {
         Renew | RenewOneSeat | Substitute | CorrectPrice | Reprice | Extend | ExtendAll
         | OfferAgain | OfferLate | Decline => exclude_if(!is_open, "there is no open renewal"),
         CorrectAddress | Erase => Ok(()),
+        RemoveSeat if cell.product == Product::OldRenewal && cell.state == State::Fresh => Err(
+            "the later dates of such an offer are safe only once a server has held them, which it begins when it starts",
+        ),
         ChangePlan | RemoveSeat => {
             exclude_if(cell.entry != Entry::ViaFirst, "the request names no booking")?;
             exclude_if(
@@ -134,33 +142,26 @@ fn check_operation(cell: Cell) -> Result<(), Exclusion> {
 }
 
 fn check_recovery(cell: Cell) -> Result<(), Exclusion> {
-    match cell.recovery {
-        None => return Ok(()),
-        Some(Recovery::Repeat) => {}
-        Some(Recovery::NoRepeat) => {
-            let is_decided = matches!(cell.operation, CorrectAddress | NewCodes | Erase);
-            exclude_if(!is_decided, "each date's money is decided on its own")?;
-        }
+    if cell.recovery.is_none() {
+        return Ok(());
     }
 
     match cell.operation {
         CorrectAddress | NewCodes | Erase | Chargeback | RefundRemaining | RefundSeatRemaining
-        | GoodwillRemaining | ExchangeRemaining => {
+        | GoodwillRemaining | ExchangeRemaining | RenewOneSeat | Substitute | CorrectPrice
+        | Reprice | Extend | ExtendAll | OfferAgain | OfferLate | Decline | ChangePlan => {
             exclude_if(is_refused(cell), "a refusal changes nothing")
         }
         CorrectWhileVoid => Err("its changes are interrupted in cells of their own"),
         Resend | Export | List | Statement => Err("it changes nothing"),
         SetSubscription => Err("it sends one command"),
-        ChangePlan | RemoveSeat => Err("it changes no booking"),
+        RemoveSeat => Err("a refusal changes nothing"),
         RetainMidway | RetainToEnd => Err("the job runs again by itself"),
         RefundDate | Goodwill | Exchange | CancelDate | Send | Void => Err("it concerns one date"),
         Move => Err(
             "p4_move_that_stops_at_any_call_is_finished_by_another_server interrupts it after each call",
         ),
-        Renew | RenewOneSeat | Substitute | CorrectPrice | Reprice | Extend | ExtendAll
-        | OfferAgain | OfferLate | Decline => {
-            Err("holds and payments have crash tests of their own")
-        }
+        Renew => Err("payments have crash tests of their own"),
     }
 }
 

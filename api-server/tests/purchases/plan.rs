@@ -33,10 +33,13 @@ const PINNED: &[&str] = &[
     "Single/Guest/CorrectWhileVoid/Fresh/ViaFirst",
     "Single/Guest/NewCodes/SteppedOut/ViaFirst",
     "ThreeDates/Guest/NewCodes/SteppedOut/ViaFirst",
+    "Single/Guest/NewCodes/Inside/ViaFirst",
+    "Single/Guest/NewCodes/Sent/ViaFirst",
+    "Single/Guest/NewCodes/AllSent/ViaFirst",
     "Single/Desk/CorrectWhileVoid/TakenBack/ViaFirst",
     "Season/Desk/Exchange/Fresh/ViaLater",
     "Season/Guest/RefundSeatRemaining/Concession/ViaFirst",
-    "OldRenewal/Guest/RemoveSeat/Fresh/ViaFirst",
+    "OldRenewal/Guest/RemoveSeat/Completed/ViaFirst",
     "OldRenewal/Desk/RemoveSeat/Completed/ViaFirst",
     "OldRenewal/DeskNoEmail/RemoveSeat/Completed/ViaFirst",
     "OldRenewal/Guest/Renew/Fresh/ViaFirst",
@@ -47,9 +50,10 @@ const PINNED: &[&str] = &[
 const INTERRUPTED: &[&str] = &[
     "Season/Guest/Fresh/ViaLater/Repeat",
     "Season/Guest/Sent/ViaLater/NoRepeat",
+    "OpenRenewal/Guest/Fresh/NoRepeat/RenewOneSeat|CorrectPrice|OfferAgain",
     "ThreeDates/Guest/Fresh/ViaFirst/NewCodes|Erase",
 ];
-const INTERRUPTED_LONG: &str = "ThreeDates|Season/Guest|DeskNoEmail/Fresh|Sent|Moved";
+const INTERRUPTED_LONG: &str = "ThreeDates|Season|OpenRenewal/Guest|DeskNoEmail/Fresh|Sent|Moved";
 
 /// Two values, each with the index of its dimension.
 type Pair = [usize; 4];

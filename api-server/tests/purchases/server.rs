@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use api_app::app::{App, Options};
-use api_app::indexer;
+use api_app::{indexer, operations};
 use api_app::notify::{self, Notifier};
 use api_app::tokens::{Role, Tokens};
 use api_base::email::{Email, Failure, Mailer};
@@ -20,6 +20,7 @@ use axum::Router;
 use ed25519_dalek::SigningKey;
 use futures_util::future::BoxFuture;
 use rowlock_client::consume::Handle as _;
+use rowlock_client::operations::OperationFilter;
 use rowlock_client::types::{EventId, ShardId, User};
 use rowlock_client::user_lists::UserLists;
 use rowlock_client::{Client, Config, key, subject};
@@ -37,6 +38,8 @@ pub(crate) const PASSWORD: &str = "correct horse";
 const BALCONY_SEATS: [u32; 4] = [1, 2, 3, 4];
 /// With a longer timeout, the client would wait and retry a failed command.
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
+/// Background work runs as if this much time had passed, so that the leases of an interrupted request have ended.
+const AHEAD: Duration = Duration::from_secs(3_600);
 
 /// Returns the plan of a hall whose balcony has the seats with these numbers.
 pub(crate) fn seat_map(numbers: &[u32]) -> Value {
@@ -208,7 +211,23 @@ impl Server {
         if let Some(body) = &request.body {
             call = call.json(body);
         }
-        self.call(call).await
+        let reply = self.call(call).await;
+
+        operations::until_idle(&self.app).await;
+        reply
+    }
+
+    /// Runs the background work that finishes abandoned operations, and adopts the changes of earlier releases.
+    pub(crate) async fn finish_operations(&self) {
+        Box::pin(operations::round(&self.app, AHEAD)).await;
+        operations::until_idle(&self.app).await;
+
+        let inventory = &self.app.inventory;
+        for shard in (0..inventory.shard_count()).map(ShardId) {
+            let open = inventory.operations(shard, &OperationFilter::default()).await.unwrap();
+            let stuck = Vec::from_iter(open.iter().map(|it| (&it.kind, &it.standing.failure)));
+            assert!(stuck.is_empty(), "these operations stay open: {stuck:?}");
+        }
     }
 
     /// Sends a request that is not under test, and must succeed.
@@ -230,14 +249,15 @@ impl Server {
         Reply::new(line, head, &axum::body::to_bytes(body, usize::MAX).await.unwrap())
     }
 
-    /// Runs the consumers of the feeds until nothing is left, and returns the emails since the last call.
+    /// Runs the consumers of the feeds and the queue until nothing is left, and returns the emails since the last call.
     pub(crate) async fn take_emails(&mut self) -> Vec<Email> {
         loop {
             self.app.email_queue.until_finished().await;
 
-            let before = self.revisions.clone();
+            let before = (self.revisions.clone(), self.transport.commands_left());
             self.consume_feeds(true).await;
-            if self.revisions == before {
+            Box::pin(notify::send_queued(&self.app, AHEAD)).await;
+            if (self.revisions.clone(), self.transport.commands_left()) == before {
                 return std::mem::take(&mut self.inbox.0.lock().unwrap());
             }
         }

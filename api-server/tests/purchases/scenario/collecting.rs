@@ -20,6 +20,11 @@ impl Scenario<'_> {
     pub(super) async fn collect(&mut self) {
         let mut emails = self.server.take_emails().await;
         emails.retain(|email| email.to.ends_with(&self.domain));
+        if self.report.was_interrupted {
+            // A mail program drops an email whose Message-ID it has seen.
+            let mut ids = BTreeSet::new();
+            emails.retain(|email| email.dedup_key.clone().is_none_or(|id| ids.insert(id)));
+        }
         self.emails = emails.iter().map(|email| self.read_email(email)).collect();
 
         self.open_links.clear();

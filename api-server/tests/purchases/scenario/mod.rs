@@ -202,7 +202,7 @@ impl<'a> Scenario<'a> {
 
         // In a fresh purchase, the only earlier emails are those of the sale.
         let is_judged = self.is_under_test || self.cell.state == State::Fresh;
-        if is_judged && !self.report.was_interrupted {
+        if is_judged {
             self.report.add(self.oracle.check_email_count(&self.emails));
         }
     }

@@ -2,14 +2,13 @@
 //! others.
 
 use api_app::auth::orders::current_token;
-use api_app::orders::renewals::upkeep;
 use api_app::request::Request;
 use api_app::seasons::Season;
 use api_oracle::{Credential, Person};
 use rowlock_client::key::request_key;
 use rowlock_client::seasons::{SeasonDate, SeasonHold};
 use rowlock_client::terms::Channel;
-use rowlock_client::types::{Buyer, EventId, RequestKey};
+use rowlock_client::types::{Buyer, RequestKey};
 use rowlock_client::{CLUSTER, subject};
 use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::season as key;
@@ -85,11 +84,7 @@ impl Scenario<'_> {
 
     /// Runs one round of the background work that holds the other dates of such an offer.
     pub(super) async fn complete_offer(&mut self) {
-        let app = &self.server.app;
-        let first: EventId = self.events[&0].id.parse().unwrap();
-        let shard = app.inventory.shard_of(first.slot());
-
-        Box::pin(upkeep::complete_in_shard(app, shard)).await.unwrap();
+        self.server.finish_operations().await;
         self.report.log.push("background work on renewals".to_owned());
     }
 }

@@ -42,6 +42,7 @@ impl Scenario<'_> {
             State::Used if is_single => self.admit(&[seat]).await,
             State::Used => self.admit(&self.oracle.seats_on(0)).await,
             State::SteppedOut => self.step_out(seat).await,
+            State::Inside => self.scan_by_name(seat, "POST /tickets/redeem").await,
             State::Archived => {
                 self.advance_to(MIDWAY_DAY);
                 Ok(())
@@ -49,7 +50,9 @@ impl Scenario<'_> {
             State::Sent => self.send_to_friend(seat).await,
             State::AllSent => {
                 // With a second night, a change of several dates could write to the friend twice.
-                self.send_to_friend(Seat { night: night + 1, number: 1 }).await?;
+                if !is_single {
+                    self.send_to_friend(Seat { night: night + 1, number: 1 }).await?;
+                }
                 self.send_to_friend(Seat { night, number: 1 }).await?;
                 self.send_to_friend(seat).await
             }

@@ -13,7 +13,9 @@ impl Scenario<'_> {
     pub(crate) async fn correct_address(&mut self, night: Night) -> Step {
         let address = self.address("buyer.corrected");
         let buyer = json!({"name": BUYER_NAME, "email": address});
-        self.change(self.staff_on(night, "PUT /bookings/{}/buyer").with(buyer)).await?;
+        let changed = self.change(self.staff_on(night, "PUT /bookings/{}/buyer").with(buyer)).await;
+        self.check_out_visitor().await?;
+        changed?;
 
         self.oracle.people.correct_address(&address);
         self.finish_step_with_links().await;
@@ -29,10 +31,11 @@ impl Scenario<'_> {
             Channel::Desk | Channel::DeskNoEmail | Channel::Import => self.staff_on(night, route),
         };
         self.change(request).await?;
+        self.check_out_visitor().await?;
 
-        // In the earlier state the buyer has lost nothing, so that the operation alone is judged.
+        // In the earlier state nobody has lost anything, so that the operation alone is judged.
         if self.is_under_test {
-            self.oracle.people.lose_credentials();
+            self.oracle.people.end_all_credentials();
         }
         self.finish_step_with_links().await;
         Ok(())

@@ -3,14 +3,14 @@
 use api_oracle::{Night, Person, Seat};
 use serde_json::{Value, json};
 
+use crate::cell::State;
 use crate::scenario::{Scenario, Step, text};
 use crate::server::Request;
 
 impl Scenario<'_> {
     pub(crate) async fn admit(&mut self, seats: &[Seat]) -> Step {
         for &seat in seats {
-            let scan = json!({"ticketId": self.ticket(seat).await["ticketId"], "door": "North"});
-            self.accept(self.staff("POST /tickets/redeem", &[]).with(scan)).await?;
+            self.scan_by_name(seat, "POST /tickets/redeem").await?;
             self.oracle.ticket(seat).is_used = true;
         }
         Ok(())
@@ -18,11 +18,22 @@ impl Scenario<'_> {
 
     /// The oracle learns nothing of it, since the ticket must admit its holder as before.
     pub(crate) async fn step_out(&mut self, seat: Seat) -> Step {
+        self.scan_by_name(seat, "POST /tickets/redeem").await?;
+        self.scan_by_name(seat, "POST /tickets/leave").await
+    }
+
+    pub(crate) async fn scan_by_name(&mut self, seat: Seat, route: &'static str) -> Step {
         let scan = json!({"ticketId": self.ticket(seat).await["ticketId"], "door": "North"});
-        for route in ["POST /tickets/redeem", "POST /tickets/leave"] {
-            self.accept(self.staff(route, &[]).with(scan.clone())).await?;
+        self.accept(self.staff(route, &[]).with(scan)).await.map(drop)
+    }
+
+    /// Checks out the visitor of [`State::Inside`], so that only their new code must admit them again.
+    pub(crate) async fn check_out_visitor(&mut self) -> Step {
+        if self.cell.state != State::Inside {
+            return Ok(());
         }
-        Ok(())
+        let seat = Seat { night: self.cell.changed_night(), number: 2 };
+        self.scan_by_name(seat, "POST /tickets/leave").await
     }
 
     async fn buyer_on_ticket(&self, seat: Seat, route: &'static str) -> Step<Request> {
