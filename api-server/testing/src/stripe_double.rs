@@ -129,6 +129,7 @@ struct Ledger {
     down: bool,
     calls: u32,
     events: Vec<Value>,
+    forbids_events: bool,
 }
 
 /// Totals of a booking in the ledger.
@@ -330,6 +331,21 @@ impl Psp {
         });
     }
 
+    /// Answers as if the key lacked the permission to read events.
+    pub fn forbid_events(&self, is_forbidden: bool) {
+        self.with_ledger(|ledger| ledger.forbids_events = is_forbidden);
+    }
+
+    /// Moves the events so far into the past.
+    pub fn age_events(&self, by: Duration) {
+        self.with_ledger(|ledger| {
+            for event in &mut ledger.events {
+                let created_s = event["created"].as_u64().unwrap_or_default();
+                event["created"] = json!(created_s.saturating_sub(by.as_secs()));
+            }
+        });
+    }
+
     /// Returns the events so far, oldest first.
     pub fn events(&self) -> Vec<Value> {
         self.events_after(0)
@@ -373,6 +389,7 @@ fn router(psp: Psp) -> Router {
         .route("/v1/payment_intents/{id}/{operation}", post(update_intent))
         .route("/v1/refunds", post(create_refund).get(list_refunds))
         .route("/v1/refunds/{id}", post(update_refund))
+        .route("/v1/events", get(list_events))
         .route("/v1/disputes/{id}", get(get_dispute))
         .with_state(psp)
 }
@@ -502,8 +519,10 @@ impl PspIntent {
 impl Ledger {
     fn record_event(&mut self, kind: &str, object: Value) {
         let id = format!("evt_{}", self.events.len());
-        self.events
-            .push(json!({"id": id, "object": "event", "type": kind, "data": {"object": object}}));
+        let created_s = api_base::time::now_ms() / 1_000;
+        self.events.push(json!({
+            "id": id, "object": "event", "type": kind, "created": created_s, "data": {"object": object},
+        }));
     }
 
     fn refunded(&self, intent: &str) -> u64 {
@@ -823,6 +842,25 @@ async fn list_intents(State(psp): State<Psp>, headers: HeaderMap, query: RawQuer
     let query = parse_form(&query.0.unwrap_or_default());
     psp.answer("intents", &headers, move |ledger| {
         list_page(ledger.intents.iter().map(PspIntent::to_json).collect(), &query)
+    })
+    .await
+}
+
+async fn list_events(State(psp): State<Psp>, headers: HeaderMap, query: RawQuery) -> Response {
+    let query = parse_form(&query.0.unwrap_or_default());
+    psp.answer("events", &headers, move |ledger| {
+        if ledger.forbids_events {
+            return error_reply(403, "invalid_request_error", "more_permissions_required", None);
+        }
+
+        let bound = |name: &str| query.get(name).and_then(|it| it.parse::<u64>().ok());
+        let period = bound("created[gte]").unwrap_or(0)..bound("created[lt]").unwrap_or(u64::MAX);
+        let is_wanted = |event: &&Value| {
+            let mut kinds = query.iter().filter(|(name, _)| name.starts_with("types["));
+            kinds.any(|(_, kind)| event["type"] == *kind)
+                && event["created"].as_u64().is_some_and(|created| period.contains(&created))
+        };
+        list_page(ledger.events.iter().filter(is_wanted).cloned().collect(), &query)
     })
     .await
 }

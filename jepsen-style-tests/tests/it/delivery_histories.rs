@@ -137,12 +137,9 @@ fn concurrent_endpoint_is_owed_the_order_only_within_a_booking_or_the_event() {
 }
 
 #[test]
-fn lost_background_email_is_rejected_unless_a_kill_explains_it() {
-    let lost =
-        |faults: &[(Kind, u64)]| findings(faults, |it| it.push(op(Op::Reset("ann".to_owned()))));
-    assert!(lost(&[]).contains("never arrived"));
-    assert!(lost(&[(Kind::KillAll, 0), (Kind::PauseApi, 0)]).contains("never arrived"));
-    assert!(lost(&[(Kind::KillApi, 20)]).contains("never arrived"));
-    assert!(lost(&[(Kind::KillApi, 1)]).contains("1 of 1 emails undecided"));
-    assert!(lost(&[(Kind::KillAll, 0), (Kind::KillApi, 20)]).contains("1 of 1 emails undecided"));
+fn lost_email_of_a_request_is_rejected_whatever_was_killed() {
+    for faults in [&[][..], &[(Kind::KillApi, 1)], &[(Kind::KillAll, 0), (Kind::KillApi, 20)]] {
+        let found = findings(faults, |it| it.push(op(Op::Reset("ann".to_owned()))));
+        assert!(found.contains("never arrived"), "{found}");
+    }
 }

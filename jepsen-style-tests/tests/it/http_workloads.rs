@@ -66,7 +66,8 @@ fn order_histories_that_differ_or_decide_too_little_are_rejected() {
     };
     let right = Ended { checked: 3, ..Ended::default() };
     let wrong = Ended { failed: Some("the door list".to_owned()), ..right.clone() };
-    let open = Ended { undecided: Some("no email".to_owned()), ..right.clone() };
+    let open =
+        Ended { undecided: Some("no score".to_owned()), provider_fails: true, ..right.clone() };
     assert!(failed_checks(vec![right.clone(), open.clone()]).is_empty());
     assert_eq!(failed_checks(vec![right, wrong]), ["orders"]);
     assert_eq!(failed_checks(vec![open; 3]), ["coverage"]);
@@ -74,7 +75,7 @@ fn order_histories_that_differ_or_decide_too_little_are_rejected() {
 }
 
 #[test]
-fn lost_risk_score_or_email_is_rejected_unless_a_fault_explains_it() {
+fn lost_risk_score_is_rejected_unless_a_fault_explains_it() {
     let passes = |ended: &Ended, faults: &[(Kind, u64)]| {
         let (line, key) = ("POST /api/v1/bookings/b/payment".to_owned(), String::new());
         let calls = [
@@ -84,10 +85,7 @@ fn lost_risk_score_or_email_is_rejected_unless_a_fault_explains_it() {
         let calls = calls.map(|it| Call { start_ns: 60_000_000_000, end_ns: 61_000_000_000, ..it });
         orders::check(&calls, &fault_log(faults), &mut Cases::default()).is_empty()
     };
-    let email = Ended { checked: 1, undecided: Some("lost".to_owned()), ..Ended::default() };
-    assert!(passes(&email, &[(Kind::KillApi, 30)]));
-    assert!(!passes(&email, &[(Kind::KillApi, 70)]));
-    let score = Ended { lacks_risk_score: true, ..email };
+    let score = Ended { checked: 1, undecided: Some("lost".to_owned()), ..Ended::default() };
     assert!(passes(&score, &[(Kind::KillAll, 60)]));
     assert!(!passes(&score, &[(Kind::KillAll, 30), (Kind::KillApi, 30), (Kind::Backup, 60)]));
     assert!(passes(&Ended { provider_fails: true, ..score }, &[]));

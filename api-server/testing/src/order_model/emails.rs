@@ -2,30 +2,18 @@
 //!
 //! Under faults, the servers promise less:
 //! - An email may come late, and more than once. It must then fit some earlier state, and a refusal may seem to cause it.
-//! - An email that a request sends, and not the feed, is lost with its server. The history is then undecided.
 //! - The tickets may be sent before the provider's risk score withholds them. The door must refuse them all the same.
-
-use std::time::Duration;
 
 use api_app::auth::orders::booking_of_token;
 use api_base::email::Email;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
+use super::Stop;
 use super::history::{History, printed_cents};
 use super::model::{Holder, ModelOrder, Ticket};
 use super::tickets::PICTURE;
 use super::wait::Wait;
-use super::{Loss, Stop};
-
-/// Routes whose emails don't come from the feed, and the wait for those.
-const SENT_BY_REQUEST: [&str; 4] = [
-    "POST /bookings/{}/new-codes",
-    "POST /bookings/{}/resend",
-    "PUT /bookings/{}/buyer",
-    "POST /events/{}/messages",
-];
-const SENT_BY_REQUEST_MAX: Duration = Duration::from_secs(30);
 
 /// Returns the words that follow `start`.
 fn words_after<'a>(text: &'a str, start: &'a str) -> impl Iterator<Item = &'a str> {
@@ -84,9 +72,6 @@ impl History<'_> {
 
     /// Waits for any further email. `missing` is the message if none comes.
     async fn await_email(&mut self, wait: Wait, missing: String) -> Result<(), Stop> {
-        let may_be_lost = self.theatre.has_faults()
-            && self.accepted.last().is_some_and(|it| SENT_BY_REQUEST.contains(&it.route));
-        let wait = if may_be_lost { wait.at_most(SENT_BY_REQUEST_MAX) } else { wait };
         let received = self.emails.len();
         while wait.pause().await {
             self.receive().await;
@@ -94,7 +79,7 @@ impl History<'_> {
                 return Ok(());
             }
         }
-        Err(if may_be_lost { Stop::Undecided(Loss::Email, missing) } else { Stop::Failed(missing) })
+        Err(Stop::Failed(missing))
     }
 
     async fn receive(&mut self) {

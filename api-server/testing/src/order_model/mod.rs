@@ -38,17 +38,8 @@ const STEPS: usize = 12;
 pub enum Stop {
     /// The servers differ from the model.
     Failed(String),
-    /// Something is missing that a fault is allowed to lose, so the model can't go on. The caller knows the faults.
-    Undecided(Loss, String),
-}
-
-/// The kind of thing that is missing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Loss {
-    /// The provider's score of the order's payment.
-    RiskScore,
-    /// An email that a request sends itself.
-    Email,
+    /// A payment's risk score is missing, so the model can't go on. A fault may lose it, and the caller knows the faults.
+    Undecided(String),
 }
 
 /// The result of one history.

@@ -308,20 +308,11 @@ impl ModelOrder {
         self.places().into_iter().filter(|&place| is_renewable(&self.tickets[place])).collect()
     }
 
-    /// Replaces each code of the buyer that admits, also that of a visitor who has stepped out.
-    pub(super) fn renew_codes(&mut self) {
-        for place in self.places() {
-            let ticket = &self.tickets[place];
-            if ticket.holder == Holder::Buyer && self.status(ticket) == "VALID" {
-                self.tickets[place].give_to(Holder::Buyer);
-            }
-        }
-    }
-
-    pub(super) fn recall(&mut self) {
-        for place in self.places() {
-            if self.status(&self.tickets[place]) == "VALID" {
-                self.tickets[place].give_to(Holder::Buyer);
+    /// Replaces the codes that `new_holder` returns a holder for, also those of visitors who are inside or have left.
+    pub(super) fn replace_codes(&mut self, new_holder: impl Fn(Holder) -> Option<Holder>) {
+        for ticket in self.tickets.iter_mut().filter(|it| !it.is_gone && !it.is_void) {
+            if let Some(holder) = new_holder(ticket.holder) {
+                ticket.give_to(holder);
             }
         }
     }

@@ -8,7 +8,7 @@ use super::model::{
     Date, FIXED_DISCOUNT, Holder, Kind, ModelOrder, Origin, Promotion, RETURN_FEE, Tax, Terms,
     Ticket,
 };
-use super::{Loss, Stop};
+use super::Stop;
 use crate::bodies::{changed, event_body, seat};
 
 pub(super) fn start_time(day: u32) -> String {
@@ -223,10 +223,7 @@ impl History<'_> {
             && order.is_under_review
             && paid.at("/tickets/0/status") == "VALID"
         {
-            return Err(Stop::Undecided(
-                Loss::RiskScore,
-                "the provider's risk score was lost".to_owned(),
-            ));
+            return Err(Stop::Undecided("the provider's risk score was lost".to_owned()));
         }
         Ok(order)
     }

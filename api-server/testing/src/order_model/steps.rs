@@ -340,21 +340,7 @@ impl History<'_> {
         self.ask(&self.buyer_token(&order)?, "POST /bookings/{}/new-codes", &order.id, Value::Null)
             .await;
         for order in &mut self.orders {
-            let friend_can_come = order
-                .live()
-                .any(|ticket| ticket.holder != Holder::Buyer && order.status(ticket) == "VALID");
-            if order.renewable().is_empty() && friend_can_come {
-                continue;
-            }
-
-            // A date without unused tickets loses its link by a recall, which also reaches a visitor who has left.
-            if order.renewable().is_empty()
-                && self.origin != Origin::Account
-                && order.address.is_some()
-            {
-                order.recall();
-            }
-            order.renew_codes();
+            order.replace_codes(Some);
             order.end_link();
         }
         self.expect_email(at, Holder::Buyer, "New ticket codes");
@@ -386,14 +372,11 @@ impl History<'_> {
             .await?;
             for order in &mut self.orders {
                 order.address = Some(address.clone());
-                let before = order.clone();
-                // A visitor who has left may have read the wrong address's email, and must not come back with that code.
-                for ticket in &mut order.tickets {
-                    let is_meant = recalls || (!keeps_codes && ticket.holder == Holder::Buyer);
-                    if is_meant && before.status(ticket) == "VALID" {
-                        ticket.give_to(Holder::Buyer);
-                    }
-                }
+                // A visitor may have read the wrong address's email, and must not come back with that code.
+                order.replace_codes(|holder| {
+                    let is_meant = recalls || (!keeps_codes && holder == Holder::Buyer);
+                    is_meant.then_some(Holder::Buyer)
+                });
             }
         }
         self.orders.iter_mut().for_each(ModelOrder::end_link);

@@ -16,10 +16,6 @@ impl Wait {
         Self { since: Instant::now(), limit }
     }
 
-    pub(super) fn at_most(self, limit: Duration) -> Self {
-        Self { limit: self.limit.min(limit), ..self }
-    }
-
     /// Pauses, longer as the wait goes on. Returns false instead if the time is up.
     pub(super) async fn pause(self) -> bool {
         let waited = self.since.elapsed();

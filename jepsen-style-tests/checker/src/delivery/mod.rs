@@ -6,7 +6,7 @@
 //! - Apart from repeats, an endpoint gets an event's messages in order, and none before it has accepted the previous one.
 //!   If it asks for several at once, that holds within a booking, and among the messages about the event itself.
 //! - Each webhook message has a current timestamp, and a signature for each secret that preceded its operation.
-//! - A missing email that is written after its request's answer is undecided only if a server was killed in time to lose it.
+//! - No fault excuses a missing message: an email is stored before its request is answered.
 
 pub mod owed;
 
@@ -20,18 +20,14 @@ use serde_json::Value;
 use self::owed::{Duty, Expected, Message, Model, Op, WITH_TICKETS};
 use super::Violation;
 use super::cases::Cases;
-use super::expiry::SETTLE_NS;
 use super::record::{self, End};
 
 const EMAILS: &str = "emails";
-pub const BACKGROUND_EMAILS: &str = "background-emails";
 const WEBHOOKS: &str = "webhooks";
 /// Types that an endpoint gets only if it names them.
 pub const SHOP_TYPES: [&str; 3] = ["hold.expired", "payment.unresolved", "refund.owed"];
 /// The tolerance that the manual recommends to receivers.
 const AGE_S_MAX: u64 = 300;
-/// Time after its answer within which a busy server sends or stores an email, if the cluster is healthy.
-const STORED_NS_MAX: u64 = 10_000_000_000;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -67,8 +63,8 @@ pub struct Webhook {
 /// An operation or an arrival. The answer is a webhook's secret, or empty.
 pub type Call = record::Call<Entry, String>;
 
-pub fn check(calls: &[Call], faults: &FaultLog, cases: &mut Cases) -> Vec<Violation> {
-    let Findings { mut wrong, missing } = findings(calls, faults, cases);
+pub fn check(calls: &[Call], _: &FaultLog, cases: &mut Cases) -> Vec<Violation> {
+    let Findings { mut wrong, missing } = findings(calls, cases);
     wrong.extend(missing);
     for check in [EMAILS, WEBHOOKS] {
         if cases.counts().get(check).is_none_or(|it| it.checked == 0) {
@@ -85,7 +81,7 @@ pub struct Findings {
     pub missing: Vec<Violation>,
 }
 
-pub fn findings(calls: &[Call], faults: &FaultLog, cases: &mut Cases) -> Findings {
+pub fn findings(calls: &[Call], cases: &mut Cases) -> Findings {
     let mut events: BTreeMap<&str, Vec<&Call>> = BTreeMap::new();
     let mut found = Findings::default();
     let mut contents = BTreeMap::new();
@@ -104,7 +100,7 @@ pub fn findings(calls: &[Call], faults: &FaultLog, cases: &mut Cases) -> Finding
     for (id, calls) in events {
         let mut event = Event { id, calls, model: Model::default(), endpoints: BTreeMap::new() };
         event.replay(&mut found);
-        event.check_emails(faults, cases, &mut found);
+        event.check_emails(cases, &mut found);
         for (&number, endpoint) in &event.endpoints {
             event.check_webhooks(number, endpoint, cases, &mut found);
         }
@@ -191,6 +187,8 @@ impl Event<'_> {
                         .secrets
                         .push((call.end_ns, secret));
                 }
+                // During an upgrade, an organiser's message has to wait until the cluster is finalised.
+                (Op::Announce, End::Refused(code)) if code == "upgrade-not-finalized" => {}
                 // Faults can end a payment's attempt. All other operations are valid.
                 (_, End::Done(_)) | (Op::Pay(_) | Op::Stall(_), End::Refused(_)) => {}
                 (_, end) => found.wrong.push(self.violation(
@@ -204,16 +202,7 @@ impl Event<'_> {
         }
     }
 
-    /// Returns true if a server was killed while only its memory may have had the email of the operation at `start_ns`.
-    fn may_be_lost(&self, start_ns: u64, faults: &FaultLog) -> bool {
-        let ends = self.calls.iter().filter(|it| it.start_ns == start_ns).map(|it| it.end_ns);
-        let stored_ns = ends.max().unwrap_or(start_ns).saturating_add(STORED_NS_MAX);
-        // Without the cluster, a server retries for minutes.
-        let is_prompt = faults.quiet(start_ns.saturating_sub(SETTLE_NS), stored_ns);
-        faults.may_kill_api(start_ns, if is_prompt { stored_ns } else { u64::MAX })
-    }
-
-    fn check_emails(&self, faults: &FaultLog, cases: &mut Cases, found: &mut Findings) {
+    fn check_emails(&self, cases: &mut Cases, found: &mut Findings) {
         let mut open: Vec<_> = self
             .model
             .expected
@@ -222,9 +211,7 @@ impl Event<'_> {
             .collect();
         // Of equal emails, the one that is owed is matched first.
         open.sort_by_key(|it| it.duty);
-        for (check, duty) in [(EMAILS, Duty::Owed), (BACKGROUND_EMAILS, Duty::Background)] {
-            cases.count(check, "emails", open.iter().filter(|it| it.duty == duty).count());
-        }
+        cases.count(EMAILS, "emails", open.iter().filter(|it| it.duty == Duty::Owed).count());
         let mut seen = Vec::new();
         for call in &self.calls {
             let Entry::Email(email) = &call.ask else { continue };
@@ -244,11 +231,7 @@ impl Event<'_> {
             };
             found.wrong.push(self.violation(EMAILS, call.start_ns, &format!("{email:?} {what}")));
         }
-        let lost = open.extract_if(.., |it| {
-            it.duty == Duty::Background && self.may_be_lost(it.since_ns, faults)
-        });
-        cases.tolerate(BACKGROUND_EMAILS, lost.count());
-        for it in open.iter().filter(|it| it.duty != Duty::Allowed) {
+        for it in open.iter().filter(|it| it.duty == Duty::Owed) {
             found.missing.push(self.violation(
                 EMAILS,
                 it.since_ns,

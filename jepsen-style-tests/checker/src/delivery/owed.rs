@@ -87,8 +87,6 @@ pub enum Op {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Duty {
     Owed,
-    /// Written after the answer, and lost if its server is killed before that.
-    Background,
     /// A later operation has outdated it, or its own operation may have had no effect.
     Allowed,
 }
@@ -127,7 +125,6 @@ impl<'a> Model<'a> {
     /// Applies an operation that was sent `copies` times.
     pub(super) fn apply(&mut self, op: &'a Op, duty: Duty, copies: usize, start_ns: u64) {
         self.now_ns = start_ns;
-        let background = duty.max(Duty::Background);
         match op {
             Op::Prepare(_) | Op::Subscribe { .. } | Op::Rotate { .. } => {}
             Op::Publish => self.webhook("event.published", json!({}), duty),
@@ -189,12 +186,11 @@ impl<'a> Model<'a> {
             }
             Op::Stall(order) => self.about(order, "payment.unresolved", duty),
             Op::Offer(to) => self.email(to, "Tickets are available: Tosca", duty),
-            Op::Resend(order) => self.requested(&order.buyer, TICKETS, background, copies),
-            Op::Register(to) => {
-                self.requested(to, "Confirm your email address", background, copies)
+            Op::Resend(order) => self.requested(&order.buyer, TICKETS, duty, copies),
+            Op::Register(to) | Op::Verify(to) => {
+                self.requested(to, "Confirm your email address", duty, copies)
             }
-            Op::Verify(to) => self.requested(to, "Confirm your email address", duty, copies),
-            Op::Reset(to) => self.requested(to, "Reset your password", background, copies),
+            Op::Reset(to) => self.requested(to, "Reset your password", duty, copies),
             Op::Invite(to) => self.requested(to, "An invitation", duty, copies),
         }
     }

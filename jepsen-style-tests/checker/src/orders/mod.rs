@@ -3,7 +3,7 @@
 //! Owns: the format of `history.orders.jsonl`. Must not: judge an answer. The model does that while it runs, since each
 //! step depends on the answers before it, and the record has its result.
 //!
-//! Invariant: a loss is undecided only if a fault can explain it.
+//! Invariant: the loss of a payment's risk score is undecided only if a fault can explain it.
 
 use rowlock_jepsen_base::history::faults::FaultLog;
 use serde::{Deserialize, Serialize};
@@ -16,8 +16,6 @@ use super::record::{Call, End};
 const CHECK: &str = "orders";
 /// A payment that took this long may have given up on the cluster or the provider, even without a fault.
 const TIMEOUT_NS: u64 = 5_000_000_000;
-/// The model's wait for an email, and before it the lease of a killed server, with some room.
-const EMAIL_DELAY_NS: u64 = 120_000_000_000;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -41,11 +39,8 @@ pub struct Ended {
     pub checked: usize,
     /// The difference from the model in the next state.
     pub failed: Option<String>,
-    /// The loss that left the next state undecided.
+    /// The loss of a risk score, which left the next state undecided.
     pub undecided: Option<String>,
-    /// True if that loss is of a risk score, and not of an email.
-    #[serde(default)]
-    pub lacks_risk_score: bool,
     /// True if the payment provider had faults, which the fault log does not list.
     #[serde(default)]
     pub provider_fails: bool,
@@ -66,9 +61,6 @@ fn is_explained(
         !faults.quiet(from_ns.saturating_sub(SETTLE_NS), to_ns)
             || faults.may_kill_api(from_ns, to_ns)
     };
-    if !ended.lacks_risk_score {
-        return has_fault(history.end_ns.saturating_sub(EMAIL_DELAY_NS), history.end_ns);
-    }
     let mut payments = calls.iter().filter(|it| {
         it.of == history.of
             && matches!(&it.ask, Ask::Request { line, .. } if line.ends_with("/payment"))

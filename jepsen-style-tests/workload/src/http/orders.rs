@@ -15,7 +15,7 @@ use std::time::Duration;
 use api_app::tokens::Role;
 use api_base::email::{Attachment, Email};
 use api_testing::mime::Part;
-use api_testing::order_model::{Loss, Report, Servers, Stop, Theatre};
+use api_testing::order_model::{Report, Servers, Stop, Theatre};
 use bytes::Bytes;
 use futures_util::future::LocalBoxFuture;
 use hyper::header::HeaderValue;
@@ -126,9 +126,8 @@ impl History {
         let ended = match stop {
             None => ended,
             Some(Stop::Failed(why)) => Ended { failed: Some(why), state, ..ended },
-            Some(Stop::Undecided(loss, why)) => Ended {
+            Some(Stop::Undecided(why)) => Ended {
                 undecided: Some(why),
-                lacks_risk_score: loss == Loss::RiskScore,
                 provider_fails: self.shared.state.0.psp.fails_randomly(),
                 state,
                 ..ended

@@ -17,11 +17,10 @@ use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rowlock_client::Client;
 use rowlock_client::types::ShardId;
-use rowlock_jepsen_base::history::faults::FaultLog;
 use rowlock_jepsen_base::sync::lock;
 use rowlock_jepsen_checker::cases::Cases;
 pub(super) use rowlock_jepsen_checker::delivery::check;
-use rowlock_jepsen_checker::delivery::{BACKGROUND_EMAILS, Call, Email, Entry, Webhook, findings};
+use rowlock_jepsen_checker::delivery::{Call, Email, Entry, Webhook, findings};
 use rowlock_jepsen_checker::record::{End, Line};
 use serde_json::Value;
 use tokio::task::JoinSet;
@@ -37,8 +36,6 @@ pub(super) const ABOUT: &str =
 const ORGANISERS: usize = 2;
 /// A killed server keeps the retries' lease for a minute, and its successor looks every 30 seconds.
 const ARRIVAL_MAX: Duration = Duration::from_secs(240);
-/// A killed server keeps a queued email for a minute.
-const BACKGROUND_MAX: Duration = Duration::from_secs(75);
 /// Longer than the dispatcher waits for an endpoint.
 const STALL: Duration = Duration::from_secs(4);
 
@@ -74,9 +71,7 @@ pub(super) async fn start(
     registered.map_err(|_| Failed::Other("no API server follows the feed".to_owned()))?;
     driver.spawn(ORGANISERS, &Pace::After(500..2_000), |caller| Box::pin(sale::run(caller)));
     Ok(driver.ending_with(|shared, _, _| async move {
-        let log = shared.env.history.as_deref().map(|it| FaultLog::read(&FaultLog::path_of(it)));
-        let faults = log.transpose()?.unwrap_or_default();
-        shared.until_all_arrived(&faults).await;
+        shared.until_all_arrived().await;
         drop(endpoints);
         Ok(())
     }))
@@ -147,17 +142,13 @@ impl Shared {
         }
     }
 
-    async fn until_all_arrived(&self, faults: &FaultLog) {
+    async fn until_all_arrived(&self) {
         self.state.services.psp.fail_randomly(0, &[]);
         let began = Instant::now();
         while began.elapsed() < ARRIVAL_MAX {
             sleep(Duration::from_secs(2)).await;
             self.collect_emails();
-            let mut cases = Cases::default();
-            let found = findings(&lock(&self.state.calls), faults, &mut cases);
-            let may_come = began.elapsed() < BACKGROUND_MAX
-                && cases.counts().get(BACKGROUND_EMAILS).is_some_and(|it| it.undecided > 0);
-            if found.missing.is_empty() && !may_come {
+            if findings(&lock(&self.state.calls), &mut Cases::default()).missing.is_empty() {
                 break;
             }
         }

@@ -76,12 +76,9 @@ impl Sale<'_> {
                 self.sell().await;
             }
         }
-        self.post(
-            Op::Announce,
-            format!("{event}/messages"),
-            json!({"subject": MESSAGE, "text": "Thank you."}),
-        )
-        .await?;
+        // An upgrade that is not finalised refuses the message, and the operations after it must still work.
+        let message = json!({"subject": MESSAGE, "text": "Thank you."});
+        self.post(Op::Announce, format!("{event}/messages"), message).await;
         self.open_account().await?;
         self.end(&event).await.map(drop)
     }
