@@ -205,7 +205,8 @@ const UPGRADE_EVERY: u64 = 3;
 const DATES_EVERY: u64 = 5;
 /// One seed in this many has shops on the client's engine.
 const SHOPS_EVERY: u64 = 11;
-/// One seed in this many has the scripts of the desk, and one each those of settings, purchases and renewals.
+/// One seed in this many has the scripts of the desk, and one each those of settings, purchases, renewals and
+/// operations.
 const SCRIPTS_EVERY: u64 = 7;
 /// One seed in this many has stale readers. They make followers apply at once, so most seeds go without.
 const STALE_READERS_EVERY: u64 = 4;
@@ -242,6 +243,7 @@ impl Plan {
         plan.parts.extend((seed % SCRIPTS_EVERY == 2).then_some(Part::Settings));
         plan.parts.extend((seed % SCRIPTS_EVERY == 4).then_some(Part::Purchases));
         plan.parts.extend((seed % SCRIPTS_EVERY == 5).then_some(Part::Renewals));
+        plan.parts.extend((seed % SCRIPTS_EVERY == 6).then_some(Part::Operations));
         plan.has_stale_readers = seed % STALE_READERS_EVERY == 2;
         if seed % NO_CACHES_EVERY == NO_CACHES_EVERY - 1 {
             (plan.shape.tiny_user_cache, plan.shape.event_cache_bytes) = (Some(0), Some(0));
@@ -250,7 +252,7 @@ impl Plan {
         if plan.parts.iter().any(|it| {
             matches!(
                 it,
-                Part::Desk | Part::Settings | Part::Purchases | Part::Renewals | Part::Accounts
+                Part::Desk | Part::Settings | Part::Purchases | Part::Renewals | Part::Operations | Part::Accounts
             )
         }) {
             plan.network_faults.calls_twice = RARE_CALLS_TWICE;

@@ -14,7 +14,7 @@ use rowlock_client::types::{Buyer, Cart, Tender};
 use rowlock_client::{CLUSTER, Client, Principal};
 use rowlock_jepsen_workload::driver::RunningWorkload;
 use rowlock_jepsen_workload::stage::{self, PRICE};
-use rowlock_proto::{BookingId, ErrorCode, EventId, OrganisationId, UserId};
+use rowlock_proto::{BookingId, ErrorCode, EventId, OrganisationId, RequestKey, UserId};
 
 use super::people::People;
 use super::script::{self, Runner, STAFF, Stop, any_refusal, ask, cash, expect, refusal, refused};
@@ -42,6 +42,7 @@ pub(super) fn open(people: People) -> RunningWorkload {
             |it, client| Box::pin(combined::contested(it, client)),
             |it, client| Box::pin(combined::at_desk(it, client)),
             |it, client| Box::pin(combined::season(it, client)),
+            |it, client| Box::pin(late_undo(it, client)),
         ],
     )
 }
@@ -248,6 +249,22 @@ async fn fail_settled_refund(
     refused(it.send(settle).await, ErrorCode::BookingStateConflict)?;
     any_refusal(it.send(|key| client.report_refund(id, 1, "re_2", false, CLUSTER, key)).await)?;
     expect("P6: owed", ask(|| client.event_money(event)).await?.value.owed, PRICE)
+}
+
+/// A door undoes its scan, and the ticket is admitted again. A further undo of the first scan leaves that admission.
+async fn late_undo(it: &Runner, client: &Client) -> Result<(), Stop> {
+    let event = it.event(client).await?;
+    let id = it.send(|key| client.hold_at_desk(event, stage::best(1), "", STAFF, key)).await?.id;
+    it.send(|key| client.confirm_direct(id, cash(PRICE), CLUSTER, key)).await?;
+
+    let scan = RequestKey(it.id());
+    let undo = |key| client.undo_admission(id, 0, scan, STAFF, key);
+    ask(|| client.redeem_ticket(id, 0, 0, "north", STAFF, scan)).await?;
+    it.send(undo).await?;
+
+    it.send(|key| client.redeem_ticket(id, 0, 0, "south", STAFF, key)).await?;
+    refused(it.send(undo).await, ErrorCode::TicketRedeemed)?;
+    expect("visitors inside", ask(|| client.attendance(event, 0)).await?.value.inside, 1)
 }
 
 /// A desk sale gets a buyer, a receipt and an owner. The first receipt and the first owner stay.

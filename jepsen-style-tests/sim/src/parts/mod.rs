@@ -9,6 +9,7 @@ mod combined;
 mod dates;
 mod desk;
 mod lists;
+mod operations;
 mod people;
 mod purchases;
 mod renewals;
@@ -79,6 +80,8 @@ named_enum! {
         Purchases = "purchases",
         /// Sellers who offer, amend and sell renewals, while other buyers want their seats.
         Renewals = "renewals",
+        /// Servers that run stored operations, and die, pause and compete meanwhile.
+        Operations = "operations",
         /// Operators who change the cluster record at the same time.
         Upkeep = "upkeep",
         ..Standalone
@@ -88,7 +91,7 @@ named_enum! {
 impl Part {
     /// The parts that a seed picks from. [`Self::Accounts`] comes with a tiny user cache instead, and
     /// those after it are added to some plans.
-    pub const DRAWN: &[Self] = Self::ALL.split_at(Self::ALL.len() - 8).0;
+    pub const DRAWN: &[Self] = Self::ALL.split_at(Self::ALL.len() - 9).0;
 
     /// Returns true if its check may need all changes since the beginning.
     pub(super) const fn needs_whole_feed(self) -> bool {
@@ -151,6 +154,7 @@ impl Parts {
             Part::Settings => return Ok(Playing::Callers(settings::open(people))),
             Part::Purchases => return Ok(Playing::Callers(purchases::open(people))),
             Part::Renewals => return Ok(Playing::Callers(renewals::open(people))),
+            Part::Operations => return Ok(Playing::Callers(operations::open(people))),
             Part::Upkeep => return Ok(Playing::Callers(upkeep::open(people))),
             Part::Waitlist => waitlist::open(&mut people).await?,
             Part::Room => room::open(&mut people).await?,
@@ -209,9 +213,11 @@ impl Parts {
                         }
                         [accounts::check(&lines), witness::calls(&lines)].concat()
                     }
-                    Part::Desk | Part::Settings | Part::Purchases | Part::Renewals => {
-                        script::check(part, record.lines()?, &mut found.cases)
-                    }
+                    Part::Desk
+                    | Part::Settings
+                    | Part::Purchases
+                    | Part::Renewals
+                    | Part::Operations => script::check(part, record.lines()?, &mut found.cases),
                     Part::Waitlist
                     | Part::Room
                     | Part::Terms
@@ -230,6 +236,7 @@ impl Parts {
                     | Part::Settings
                     | Part::Purchases
                     | Part::Renewals
+                    | Part::Operations
                     | Part::Feed
                     | Part::Waitlist
                     | Part::Room

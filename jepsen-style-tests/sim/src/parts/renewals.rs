@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::join;
 use rowlock_client::combined::{CombinedOrder, OrderShare};
+use rowlock_client::reservations::{Reservation, WantedPlaces};
 use rowlock_client::seasons::{SeasonAmendment, SeasonDate, SeasonHold, SeasonOptions, TypedPrice};
 use rowlock_client::terms::Channel;
 use rowlock_client::{CLUSTER, Client};
@@ -29,7 +30,9 @@ const SHORT_OFFER_MS: u64 = 2_000;
 pub(super) fn open(people: People) -> RunningWorkload {
     let amended: Script = |runner, client| Box::pin(amend_and_pay(runner, client));
     let lapsing: Script = |runner, client| Box::pin(lapse(runner, client));
-    script::start(people, Part::Renewals, 0x7265_6e65_0000_0000, &[amended, amended, lapsing])
+    let reserving: Script = |runner, client| Box::pin(reserve(runner, client));
+    let scripts = [amended, amended, lapsing, reserving];
+    script::start(people, Part::Renewals, 0x7265_6e65_0000_0000, &scripts)
 }
 
 /// Publishes a date of the season. Also returns the season's share for each category.
@@ -143,6 +146,35 @@ async fn pay(
         expect("P11: a renewed date", found, (BookingState::Confirmed, vec![seat], SHARE))?;
     }
     Ok(())
+}
+
+/// A change reserves a seat for a renewal, and then takes it or gives up. A rival gets it only in the second case.
+async fn reserve(runner: &Runner, client: &Client) -> Result<(), Stop> {
+    let (user, rival) = (UserId(runner.id()), UserId(runner.id()));
+    let (event, prices) = publish_date(runner, client).await?;
+    let hold = offer(user, &prices, None, 0);
+    let (lead, until_ms) = Box::pin(offer_lead(runner, client, event, &hold)).await?;
+
+    let reservation = Reservation { id: runner.id(), begun_ms: until_ms - HOLD_TTL_MS };
+    let wanted = WantedPlaces { seats: vec![1], ..WantedPlaces::default() };
+    let reserve =
+        || runner.send(|key| client.reserve_places(lead, reservation, wanted.clone(), CLUSTER, key));
+    let take_seat = || runner.send(|key| client.hold(event, &[1], rival, key));
+    reserve().await?;
+    refused(take_seat().await, ErrorCode::SeatTaken)?;
+
+    let is_decided = runner.id().is_multiple_of(2);
+    if is_decided {
+        let mut amendment = SeasonAmendment::default();
+        (amendment.seen_seats, amendment.seats, amendment.held_seats) = (vec![0], vec![1], vec![1]);
+        (amendment.prices, amendment.until_ms) = (prices, until_ms + EXTENSION_MS);
+        runner.send(|key| client.amend_season_hold(lead, amendment.clone(), CLUSTER, key)).await?;
+    }
+    runner.send(|key| client.end_reservation(lead, reservation, CLUSTER, key)).await?;
+    refused(reserve().await, ErrorCode::BookingStateConflict)?;
+
+    let expected = is_decided.then_some(ErrorCode::SeatTaken);
+    expect("P1: a seat after its reservation", refusal(take_seat().await)?, expected)
 }
 
 /// A rival asks for an offered seat around its deadline, and gets it only once the offer has lapsed.
