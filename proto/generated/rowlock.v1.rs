@@ -209,7 +209,7 @@ pub struct Command {
     pub by: ::prost::bytes::Bytes,
     #[prost(
         oneof = "command::Kind",
-        tags = "10, 11, 12, 13, 14, 15, 280, 281, 20, 21, 22, 23, 24, 25, 26, 27, 28, 50, 51, 52, 53, 54, 55, 301, 302, 170, 171, 330, 350, 60, 61, 62, 172, 173, 174, 484, 485, 175, 220, 221, 321, 30, 31, 240, 320, 300, 340, 360, 363, 400, 420, 460, 200, 201, 202, 203, 205, 290, 291, 204, 260, 180, 40, 41, 150, 151, 152, 493"
+        tags = "10, 11, 12, 13, 14, 15, 280, 281, 20, 21, 22, 23, 24, 25, 26, 27, 28, 50, 51, 52, 53, 54, 55, 301, 302, 170, 171, 330, 350, 60, 61, 62, 172, 173, 174, 484, 485, 175, 520, 521, 220, 221, 321, 510, 30, 31, 240, 320, 300, 340, 360, 363, 400, 420, 460, 200, 201, 202, 203, 205, 290, 291, 204, 260, 180, 500, 40, 41, 150, 151, 152, 493"
     )]
     pub kind: ::core::option::Option<command::Kind>,
 }
@@ -293,12 +293,18 @@ pub mod command {
         SetSeasonTypes(super::SetSeasonTypes),
         #[prost(message, tag = "175")]
         AmendSeasonHold(super::AmendSeasonHold),
+        #[prost(message, tag = "520")]
+        ReservePlaces(super::ReservePlaces),
+        #[prost(message, tag = "521")]
+        EndReservation(super::EndReservation),
         #[prost(message, tag = "220")]
         VoidTicket(super::VoidTicket),
         #[prost(message, tag = "221")]
         MergeScans(super::MergeScans),
         #[prost(message, tag = "321")]
         CheckOutTicket(super::CheckOutTicket),
+        #[prost(message, tag = "510")]
+        UndoAdmission(super::UndoAdmission),
         #[prost(message, tag = "30")]
         RegisterUser(super::RegisterUser),
         #[prost(message, tag = "31")]
@@ -353,6 +359,9 @@ pub mod command {
         /// The queue of emails.
         #[prost(message, tag = "180")]
         Email(super::EmailCommand),
+        /// The table of operations.
+        #[prost(message, tag = "500")]
+        Operation(super::OperationCommand),
         #[prost(message, tag = "40")]
         ExpireDue(super::ExpireDue),
         #[prost(message, tag = "41")]
@@ -470,6 +479,16 @@ pub struct BookingAccess {
     /// The buyer's email address was deleted.
     #[prost(bool, tag = "4")]
     pub address_deleted: bool,
+    /// The replaced codes with which visitors are still inside. An exit accepts them.
+    #[prost(message, repeated, tag = "5")]
+    pub entry_codes: ::prost::alloc::vec::Vec<EntryCode>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EntryCode {
+    #[prost(uint32, tag = "1")]
+    pub place: u32,
+    #[prost(uint32, tag = "2")]
+    pub version: u32,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Replacement {
@@ -1221,6 +1240,16 @@ pub struct UnredeemTicket {
     #[prost(uint32, tag = "2")]
     pub place: u32,
 }
+/// Like `UnredeemTicket`, but refused as `ticket-redeemed` unless the scan with the key `scan` has made the admission.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct UndoAdmission {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub booking: ::prost::bytes::Bytes,
+    #[prost(uint32, tag = "2")]
+    pub place: u32,
+    #[prost(bytes = "bytes", tag = "3")]
+    pub scan: ::prost::bytes::Bytes,
+}
 /// The visitor leaves and may come back. Unlike after `UnredeemTicket`, the ticket stays used for refunds, exchanges and
 /// transfers. `seen_ms` is the time by an offline door's own clock; 0: now.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1700,6 +1729,15 @@ pub struct Ledger {
     /// The failed and pending attempts to pay refunds, oldest first. A booking in REFUND_DUE has them too.
     #[prost(message, repeated, tag = "472")]
     pub refund_reports: ::prost::alloc::vec::Vec<RefundReport>,
+    /// The key of the command that decided each refund, in the order of the refunds. Nodes of 0.3.0 send none.
+    #[prost(bytes = "bytes", repeated, tag = "520")]
+    pub refund_keys: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    /// The key of each exchange, oldest first. Nodes of 0.3.0 send none.
+    #[prost(bytes = "bytes", repeated, tag = "521")]
+    pub exchange_keys: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    /// True if the text of the booking's direct sale only reads like that of a move.
+    #[prost(bool, tag = "522")]
+    pub is_no_move: bool,
 }
 /// A booking of an order for several dates, and its price.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2261,6 +2299,51 @@ pub struct ExchangePlaces {
     #[prost(message, optional, tag = "3")]
     pub paid: ::core::option::Option<DirectSale>,
 }
+/// Checks the exchange of a paid booking, or the amendment of an unpaid renewal, and blocks the places that it would gain.
+/// A seller's exchange or amendment of that booking then takes them. The reservation does not expire. Sellers only.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReservePlaces {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub booking: ::prost::bytes::Bytes,
+    #[prost(message, optional, tag = "2")]
+    pub reservation: ::core::option::Option<Reservation>,
+    #[prost(message, optional, tag = "3")]
+    pub wanted: ::core::option::Option<WantedPlaces>,
+}
+/// Frees the reserved places that the booking has not taken, and refuses a later `ReservePlaces` for them. Sellers only.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EndReservation {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub booking: ::prost::bytes::Bytes,
+    #[prost(message, optional, tag = "2")]
+    pub reservation: ::core::option::Option<Reservation>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Reservation {
+    /// 16 bytes that identify the change.
+    #[prost(bytes = "bytes", tag = "1")]
+    pub id: ::prost::bytes::Bytes,
+    /// The time at which the change began. It can reserve places for an hour.
+    #[prost(uint64, tag = "2")]
+    pub begun_ms: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct WantedPlaces {
+    /// Numbers of the places that a paid booking gives up; none: all. A renewal always gives up all.
+    #[prost(uint32, repeated, tag = "1")]
+    pub give: ::prost::alloc::vec::Vec<u32>,
+    #[prost(uint32, repeated, tag = "2")]
+    pub seats: ::prost::alloc::vec::Vec<u32>,
+    /// The area of each standing place, in rising order.
+    #[prost(uint32, repeated, tag = "3")]
+    pub standing: ::prost::alloc::vec::Vec<u32>,
+    /// One ticket type for each place, seats first, or none.
+    #[prost(string, repeated, tag = "4")]
+    pub types: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// As in `WithSharedSeats`.
+    #[prost(string, repeated, tag = "5")]
+    pub shared_channels: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ExpireDue {
     #[prost(uint32, tag = "1")]
@@ -2642,7 +2725,7 @@ pub struct Query {
     pub age_max_ms: ::core::option::Option<u32>,
     #[prost(
         oneof = "query::Kind",
-        tags = "10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 362, 440, 441, 20, 270, 21, 22, 240, 241, 200, 220, 321, 322, 155, 156, 320, 430, 437, 330, 331, 460, 461, 332, 260, 180, 261, 300, 340, 301, 302, 360, 361, 365, 364, 363, 400, 401, 170, 402, 410, 411, 276, 150, 412, 413, 65, 350, 420"
+        tags = "10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 362, 440, 441, 20, 270, 21, 22, 240, 241, 200, 220, 321, 322, 155, 156, 320, 430, 437, 330, 331, 460, 461, 332, 260, 180, 500, 501, 261, 300, 340, 301, 302, 360, 361, 365, 364, 363, 400, 401, 170, 402, 410, 411, 276, 150, 412, 413, 65, 350, 420"
     )]
     pub kind: ::core::option::Option<query::Kind>,
 }
@@ -2720,6 +2803,10 @@ pub mod query {
         ListConsumers(super::ListConsumers),
         #[prost(message, tag = "180")]
         GetEmailQueue(super::GetEmailQueue),
+        #[prost(message, tag = "500")]
+        GetOperation(super::GetOperation),
+        #[prost(message, tag = "501")]
+        ListOperations(super::ListOperations),
         #[prost(message, tag = "261")]
         GetAuditHead(super::GetAuditHead),
         #[prost(message, tag = "300")]
@@ -2780,6 +2867,19 @@ pub struct ListEvents {
     pub after: ::prost::bytes::Bytes,
     #[prost(uint32, tag = "2")]
     pub limit: u32,
+    /// Lists only the events that match. A node of 0.3.0 ignores it, and lists all.
+    #[prost(message, optional, tag = "3")]
+    pub unfinished_money: ::core::option::Option<MoneyFilter>,
+}
+/// Selects the events with a booking in payment, those that owe a refund, or both. With `organisation`, only its events.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct MoneyFilter {
+    #[prost(bool, tag = "1")]
+    pub open_attempts: bool,
+    #[prost(bool, tag = "2")]
+    pub owed_refunds: bool,
+    #[prost(bytes = "bytes", tag = "3")]
+    pub organisation: ::prost::bytes::Bytes,
 }
 /// Like ListEvents, but with archived events, and only ids: nothing is read back from the archive.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3021,7 +3121,7 @@ pub struct ListWaiters {
 pub struct QueryReply {
     #[prost(
         oneof = "query_reply::Kind",
-        tags = "10, 11, 12, 13, 14, 157, 15, 16, 17, 19, 440, 20, 270, 21, 22, 240, 241, 200, 220, 321, 322, 155, 320, 430, 437, 330, 332, 461, 260, 180, 261, 300, 340, 301, 302, 360, 361, 364, 363, 400, 401, 170, 402, 410, 411, 276, 150, 412, 413, 65, 350, 420"
+        tags = "10, 11, 12, 13, 14, 157, 15, 16, 17, 19, 440, 20, 270, 21, 22, 240, 241, 200, 220, 321, 322, 155, 320, 430, 437, 330, 332, 461, 260, 180, 500, 261, 300, 340, 301, 302, 360, 361, 364, 363, 400, 401, 170, 402, 410, 411, 276, 150, 412, 413, 65, 350, 420"
     )]
     pub kind: ::core::option::Option<query_reply::Kind>,
 }
@@ -3089,6 +3189,8 @@ pub mod query_reply {
         Consumers(super::ConsumerList),
         #[prost(message, tag = "180")]
         EmailQueue(super::EmailQueue),
+        #[prost(message, tag = "500")]
+        Operations(super::OperationList),
         #[prost(message, tag = "261")]
         AuditHead(super::AuditHead),
         #[prost(message, tag = "300")]
@@ -5485,6 +5587,143 @@ pub struct EmailQueue {
     #[prost(uint64, tag = "3")]
     pub bytes: u64,
 }
+/// A change of several records that any API server can finish. The cluster reads neither its goal nor its state.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Operation {
+    /// It follows from the subject and the key, and has the subject's slot.
+    #[prost(bytes = "bytes", tag = "1")]
+    pub id: ::prost::bytes::Bytes,
+    /// The id of the booking, event, venue, user or organisation that is changed.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub subject: ::prost::bytes::Bytes,
+    /// The key of the request.
+    #[prost(bytes = "bytes", tag = "3")]
+    pub key: ::prost::bytes::Bytes,
+    /// 16 random bytes, which tell this operation from an earlier one under the same key.
+    #[prost(bytes = "bytes", tag = "4")]
+    pub nonce: ::prost::bytes::Bytes,
+    #[prost(string, tag = "5")]
+    pub kind: ::prost::alloc::string::String,
+    /// A subject has at most one open operation that is exclusive.
+    #[prost(bool, tag = "6")]
+    pub is_exclusive: bool,
+    #[prost(bytes = "bytes", tag = "7")]
+    pub by: ::prost::bytes::Bytes,
+    /// The organisation whose desk shows the operation, or empty.
+    #[prost(bytes = "bytes", tag = "8")]
+    pub organisation: ::prost::bytes::Bytes,
+    #[prost(string, tag = "9")]
+    pub language: ::prost::alloc::string::String,
+    /// A hash of the caller's input.
+    #[prost(uint64, tag = "10")]
+    pub fingerprint: u64,
+    #[prost(uint64, tag = "11")]
+    pub begun_ms: u64,
+    /// The shard's clock when the operation ended, or 0.
+    #[prost(uint64, tag = "12")]
+    pub finished_ms: u64,
+    /// At most 1 MiB. It is deleted when the operation ends.
+    #[prost(bytes = "bytes", tag = "13")]
+    pub goal: ::prost::bytes::Bytes,
+    #[prost(message, optional, tag = "14")]
+    pub standing: ::core::option::Option<OperationStanding>,
+}
+/// The part of an operation that its runner writes.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct OperationStanding {
+    /// A random number of the last write, which the next must name.
+    #[prost(uint64, tag = "1")]
+    pub token: u64,
+    /// A random number of the program that runs the operation, or 0 if none does.
+    #[prost(uint64, tag = "2")]
+    pub holder: u64,
+    /// The end of the holder's lease, or else the time of the next attempt.
+    #[prost(uint64, tag = "3")]
+    pub due_ms: u64,
+    /// The time of the last progress, or the end of a deliberate wait.
+    #[prost(uint64, tag = "4")]
+    pub progressed_ms: u64,
+    #[prost(uint32, tag = "5")]
+    pub done: u32,
+    #[prost(uint32, tag = "6")]
+    pub total: u32,
+    /// The reason why the last attempt failed, or empty.
+    #[prost(string, tag = "7")]
+    pub failure: ::prost::alloc::string::String,
+    #[prost(bool, tag = "8")]
+    pub is_finished: bool,
+    /// True if the operation has ended without a change.
+    #[prost(bool, tag = "9")]
+    pub is_refused: bool,
+    /// At most 256 KiB: the phase and the cursor, and at the end the outcome.
+    #[prost(bytes = "bytes", tag = "10")]
+    pub state: ::prost::bytes::Bytes,
+}
+/// Only the cluster's own principal may send these.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct OperationCommand {
+    #[prost(oneof = "operation_command::Kind", tags = "1, 2")]
+    pub kind: ::core::option::Option<operation_command::Kind>,
+}
+/// Nested message and enum types in `OperationCommand`.
+pub mod operation_command {
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Kind {
+        #[prost(message, tag = "1")]
+        Begin(super::BeginOperation),
+        #[prost(message, tag = "2")]
+        Save(super::SaveOperation),
+    }
+}
+/// Refused `consumer-fenced` if the id is taken or the subject is busy, and `overloaded` if the shard's table is full.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct BeginOperation {
+    #[prost(message, optional, tag = "1")]
+    pub operation: ::core::option::Option<Operation>,
+}
+/// Refused `consumer-fenced` unless the operation is open, and has the token `expected`.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SaveOperation {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub id: ::prost::bytes::Bytes,
+    #[prost(uint64, tag = "2")]
+    pub expected: u64,
+    #[prost(message, optional, tag = "3")]
+    pub standing: ::core::option::Option<OperationStanding>,
+}
+/// Answered by a list of one operation, or of none.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetOperation {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub id: ::prost::bytes::Bytes,
+}
+/// Empty ids select all.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct OperationFilter {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub subject: ::prost::bytes::Bytes,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub organisation: ::prost::bytes::Bytes,
+    #[prost(bool, tag = "3")]
+    pub with_finished: bool,
+}
+/// Lists operations in the order of their ids, without their goals and states.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListOperations {
+    #[prost(message, optional, tag = "1")]
+    pub filter: ::core::option::Option<OperationFilter>,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub after: ::prost::bytes::Bytes,
+    #[prost(uint32, tag = "3")]
+    pub limit: u32,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct OperationList {
+    #[prost(message, repeated, tag = "1")]
+    pub operations: ::prost::alloc::vec::Vec<Operation>,
+    #[prost(bool, tag = "2")]
+    pub more: bool,
+}
 /// Starts to add up what the clerk takes at the desk. Repeating it changes nothing.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct OpenTill {
@@ -5927,7 +6166,7 @@ pub enum ChangeAction {
     Unspecified = 0,
     /// The booking takes only the epoch, since it has another buyer.
     Skip = 1,
-    /// Ends the buyer's links, cards and unused codes.
+    /// Ends the links, the cards and all codes. Tickets stay with their holders, and admissions stay.
     NewCodes = 2,
     /// A replaced email address ends the links, the cards and the buyer's unused codes.
     SetBuyer = 3,
@@ -7207,6 +7446,54 @@ pub struct SharesReply {
     /// The list is at least as recent as this log index. Not every command raises the revision.
     #[prost(uint64, tag = "5")]
     pub applied_index: u64,
+    /// The dates of renewals that are held.
+    #[prost(message, repeated, tag = "6")]
+    pub renewals: ::prost::alloc::vec::Vec<RenewalDate>,
+    /// A renewal needs no hold in these.
+    #[prost(message, repeated, tag = "7")]
+    pub cancelled_events: ::prost::alloc::vec::Vec<EventNumber>,
+    /// The operations that were open before the bookings were read, without their goals and states.
+    #[prost(message, repeated, tag = "8")]
+    pub operations: ::prost::alloc::vec::Vec<Operation>,
+}
+/// An event, as the ids of its bookings name it.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EventNumber {
+    #[prost(uint32, tag = "1")]
+    pub slot: u32,
+    #[prost(uint32, tag = "2")]
+    pub number: u32,
+}
+/// One date of an unpaid renewal. The first date has no `lead`, and names the others as its `parts`.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RenewalDate {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub booking: ::prost::bytes::Bytes,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub event: ::prost::bytes::Bytes,
+    #[prost(string, tag = "3")]
+    pub season: ::prost::alloc::string::String,
+    #[prost(bytes = "bytes", tag = "4")]
+    pub lead: ::prost::bytes::Bytes,
+    #[prost(bytes = "bytes", repeated, tag = "5")]
+    pub parts: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    /// The renewal's own places, whatever substitutes this date has.
+    #[prost(uint32, repeated, tag = "6")]
+    pub seats: ::prost::alloc::vec::Vec<u32>,
+    #[prost(uint32, repeated, tag = "7")]
+    pub standing: ::prost::alloc::vec::Vec<u32>,
+    #[prost(uint64, tag = "8")]
+    pub expires_ms: u64,
+}
+/// A booking's part of a chargeback.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ChargebackPart {
+    #[prost(string, tag = "1")]
+    pub reference: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "2")]
+    pub amount: u64,
+    #[prost(bool, tag = "3")]
+    pub is_reversed: bool,
 }
 /// How far a booking has followed the changes of its purchase.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -7222,6 +7509,11 @@ pub struct PurchaseMember {
     pub origin: ::prost::bytes::Bytes,
     #[prost(message, repeated, tag = "5")]
     pub links: ::prost::alloc::vec::Vec<PurchaseLink>,
+    #[prost(message, repeated, tag = "6")]
+    pub chargebacks: ::prost::alloc::vec::Vec<ChargebackPart>,
+    /// The amount that was charged, and neither paid back, carried on nor charged back.
+    #[prost(uint64, tag = "7")]
+    pub kept: u64,
 }
 /// A part of a booking's payment, or a move away from it. A moved booking has all changes up to `epoch`.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -171,7 +171,7 @@ codes! {
     /// Authorised, and not captured yet: nothing can be done with its tickets.
     PaymentNotCaptured = 98, "payment-not-captured", 409, "The payment is not captured yet";
     ChargebackNotFound = 99, "chargeback-not-found", 404, "There is no such chargeback";
-    /// `limit` says how much was charged, and neither paid back nor charged back.
+    /// `limit` says how much can still be charged back.
     ChargebackTooMuch = 100, "chargeback-too-much", 422, "The chargeback is more than is left of the payment";
     ChargebackLimitReached = 101, "chargeback-limit-reached", 409, "The booking has too many chargebacks";
     /// The places that an exchange takes cost more than those it gives up. `limit` says by how much.

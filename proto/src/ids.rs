@@ -6,6 +6,7 @@
 //! ```text
 //! event, venue   128 random bits; slot = hash64(bytes) mod 4096; an organisation likewise
 //! user           slot:12 rest:116            slot = that of the hash of what it was made from
+//! operation      slot:12 rest:116            slot = that of its subject
 //! booking        slot:12 event_no:20 seq:28 tag:68
 //! ticket         slot:12 event_no:20 seq:28 item:8 tag:60
 //! seat           event tag:64 index:32       the tag names the event, so a foreign seat shows
@@ -152,6 +153,10 @@ id128! {
     TicketId, "tkt", "ticket id"
 }
 id128! {
+    /// An operation: a stored change of several records.
+    OperationId, "opn", "operation id"
+}
+id128! {
     /// An idempotency key: names a request, so that its retries have the effect of one.
     RequestKey, "req", "request key"
 }
@@ -175,6 +180,19 @@ impl VenueId {
 impl OrganisationId {
     pub const fn slot(self) -> Slot {
         Slot::of(&self.to_bytes())
+    }
+}
+
+impl OperationId {
+    /// Returns the id of the operation that a request begins for a subject in `slot`. All its repeats find the same.
+    pub fn new(slot: Slot, subject: u128, key: RequestKey) -> Self {
+        let (subject, key) = (subject.to_be_bytes(), key.to_bytes());
+        let high = u128::from(hash64(&[subject, key].concat()));
+        let low = u128::from(hash64(&[key, subject].concat()));
+        Self((u128::from(slot.number()) << 116) | (((high << 64) | low) >> 12))
+    }
+    pub const fn slot(self) -> Slot {
+        Slot::from_low_bits((self.0 >> 116) as u64)
     }
 }
 

@@ -50,7 +50,7 @@ pub use rowlock_derive::checked_out_commit;
 pub use booking_state::BookingState;
 pub use error_code::ErrorCode;
 pub use ids::{
-    BookingId, BookingLocator, BookingReference, EventId, NodeId, OrganisationId, ReplicaId,
-    RequestKey, SeatId, SeatMapHash, TicketId, UserId, VenueId,
+    BookingId, BookingLocator, BookingReference, EventId, NodeId, OperationId, OrganisationId,
+    ReplicaId, RequestKey, SeatId, SeatMapHash, TicketId, UserId, VenueId,
 };
 pub use shard::{ShardId, Slot};

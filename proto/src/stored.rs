@@ -9,7 +9,9 @@ use bincode::{Decode, Encode, impl_borrow_decode};
 
 use crate::booking_state::BookingState;
 use crate::error_code::ErrorCode;
-use crate::ids::{BookingId, EventId, OrganisationId, RequestKey, SeatMapHash, UserId, VenueId};
+use crate::ids::{
+    BookingId, EventId, OperationId, OrganisationId, RequestKey, SeatMapHash, UserId, VenueId,
+};
 
 /// Stores ids as their raw bytes. A derive would write a `u128` as a variable-length integer.
 macro_rules! stored_as_bytes {
@@ -33,6 +35,7 @@ macro_rules! stored_as_bytes {
 stored_as_bytes! {
     BookingId: Self::to_bytes, Self::from_bytes;
     EventId: Self::to_bytes, Self::from_bytes;
+    OperationId: Self::to_bytes, Self::from_bytes;
     OrganisationId: Self::to_bytes, Self::from_bytes;
     RequestKey: Self::to_bytes, Self::from_bytes;
     UserId: Self::to_bytes, Self::from_bytes;

@@ -180,7 +180,16 @@ macro_rules! ids {
     };
 }
 
-ids!(BookingId, EventId, OrganisationId, RequestKey, SeatMapHash, UserId, VenueId);
+ids!(
+    BookingId,
+    EventId,
+    crate::ids::OperationId,
+    OrganisationId,
+    RequestKey,
+    SeatMapHash,
+    UserId,
+    VenueId
+);
 
 impl<const N: usize> FromWire<Bytes> for [u8; N] {
     fn from_wire(wire: Bytes) -> Result<Self, Error> {

@@ -5,6 +5,7 @@
 pub mod accounts;
 pub mod budgets;
 pub mod email_queue;
+pub mod operations;
 pub mod organisations;
 pub mod people;
 pub mod shifts;

@@ -2,8 +2,8 @@
 //!
 //! Owns: the [`explore()`] of a model, and the models: [`payment`] drives the product's own inventory and saga through
 //! every order of events, [`date_change`] does so for a move to another date, [`combined`] for one order of several,
-//! [`purchase_change`] for changes that must reach all its dates, and [`moving`] is the design of how a shard's replica
-//! moves. Must not: sample. The limits of each model are listed in its own file and in
+//! [`purchase_change`] and [`operations`] for changes that must reach all its dates, and [`moving`] is the design of how
+//! a shard's replica moves. Must not: sample. The limits of each model are listed in its own file and in
 //! `docs/test/simulation.md`.
 //!
 //! Invariants:
@@ -17,6 +17,7 @@ pub mod date_change;
 pub mod explore;
 mod group;
 pub mod moving;
+pub mod operations;
 pub mod payment;
 pub mod purchase_change;
 mod shard;
@@ -29,6 +30,7 @@ use self::combined::Combined;
 use self::date_change::DateChange;
 use self::explore::{Explored, Model, explore};
 use self::moving::Moving;
+use self::operations::Operations;
 use self::payment::{Payment, Word};
 use self::purchase_change::PurchaseChange;
 
@@ -118,6 +120,12 @@ pub const MODELS: &[Named] = &[
         about: "new codes and a corrected address for a season ticket, of which one date is moved",
         promises: purchase_change::PROMISES,
         run: |search| seen(PurchaseChange::new(None), search),
+    },
+    Named {
+        name: "operations",
+        about: "two stored changes of one purchase's seats, with a crash and take-overs",
+        promises: operations::PROMISES,
+        run: |search| seen(Operations::new(None), search),
     },
     Named {
         name: "moving",

@@ -12,7 +12,8 @@ use rowlock_core::{Config, RecordKey, State};
 use rowlock_jepsen_base::sync::lock;
 use rowlock_jepsen_workload::stage;
 use rowlock_proto::version::ClusterVersion;
-use rowlock_proto::{BookingId, EventId, RequestKey, SeatMapHash, UserId};
+use rowlock_proto::{BookingId, EventId, OperationId, RequestKey, SeatMapHash, UserId};
+use rowlock_types::operations::Operation;
 use rowlock_types::{Answer, BookingView, Command, CommandKind, EventSpec, Reply, SYSTEM};
 use sha2::{Digest as _, Sha256};
 
@@ -125,6 +126,10 @@ impl Shard {
 
     pub(super) fn look(&self, at: At) -> Arc<Look> {
         Arc::clone(&self.table().known[&at].look)
+    }
+
+    pub(super) fn operation(&self, at: At, id: OperationId) -> Option<Operation> {
+        self.table().known[&at].state.operation(id).operations.pop()
     }
 
     /// Applies a command of the buyer, or one on the buyer's behalf.

@@ -127,7 +127,7 @@ metrics! {
     consumer_lag: Family<ConsumerLabel, Gauge>,
     /// Age of the oldest change that a named consumer has not acknowledged, by log time
     consumer_lag_seconds: Family<ConsumerLabel, Gauge<f64, AtomicU64>>,
-    /// Charges whose booking is lost, and that are not settled; 0 unless this node leads shard 0
+    /// Charges, refunds and disputes that fit no booking, and are not settled; 0 unless this node leads shard 0
     lost_sales: Gauge,
     /// 1 if the cluster has had API servers, and no operator has said that they are gone on purpose; only the leader of
     /// one shard knows it

@@ -21,21 +21,22 @@ use std::sync::Arc;
 use bytes::Bytes;
 use rowlock_core::directory::user_lists::{Age, RowKey};
 use rowlock_core::rows::{Missing, Wanted, old_listings};
-use rowlock_core::{Blocked, Revenue, State};
+use rowlock_core::{Blocked, MoneyFilter, Revenue, State};
 use rowlock_proto::ErrorCode::{
     self, BookingNotFound, EventNotFound, OrganisationNotFound, QueueNotFound, QueueNotJoined,
     SeatMapNotFound, UserNotFound, VenueNotFound, WaitlistNotJoined,
 };
 use rowlock_proto::wire::{FromWire, IntoWire};
 use rowlock_proto::{
-    BookingId, BookingLocator, EventId, OrganisationId, RequestKey, SeatMapHash, UserId, VenueId,
-    v1,
+    BookingId, BookingLocator, EventId, OperationId, OrganisationId, RequestKey, SeatMapHash,
+    UserId, VenueId, v1,
 };
 use rowlock_raft_store::residency;
 use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_types::attributes::{Attributes, Holder};
 use rowlock_types::imports::{BATCH_TICKETS_MAX, BarcodeHash, ImportedTicket, ROOM_TICKETS_MAX};
 use rowlock_types::money::ExchangeOrder;
+use rowlock_types::operations::OperationFilter;
 use rowlock_types::requests::RequestId;
 use rowlock_types::{BookingView, Cart, EventView, Refusal, Subject, field, malformed};
 
@@ -118,6 +119,12 @@ queries! {
     // Events.
     GetEvent => Event(event: EventId), Summary(*event),
         state(|it| it.event(event).ok_or(EventNotFound)) => Event;
+    ListEvents if wire.unfinished_money.is_some() => UnfinishedMoney(
+        filter: MoneyFilter = money_filter(wire.unfinished_money.unwrap_or_default())?,
+        after: Option<EventId>,
+        limit: usize = page(wire.limit)
+    ), Scan(None),
+        state(|it| Ok(it.events_with_unfinished_money(filter, after, limit))) => Events(EventList { events, more });
     ListEvents => Events(after: Option<EventId>, limit: usize = page(wire.limit)), Scan(None),
         state(|it| Ok(it.events_after(after, limit))) => Events(EventList { events, more });
     /// API servers probe the shards with this query, so it must not wait behind cold events.
@@ -315,6 +322,12 @@ queries! {
         state(|it| Ok(it.consumers())) => Consumers(ConsumerList { consumers });
     GetEmailQueue => EmailQueue(now_ms: u64, limit: usize = page(wire.limit)), Memory,
         state(|it| Ok(it.email_queue(now_ms, limit))) => EmailQueue;
+    GetOperation => Operation(id: OperationId), Memory,
+        state(|it| Ok(it.operation(id))) => Operations;
+    ListOperations => Operations(
+        filter: OperationFilter, after: Option<OperationId>, limit: usize = page(wire.limit)
+    ), Memory,
+        state(|it| Ok(it.operations(&filter, after, limit))) => Operations;
     ShardStats => Stats, Memory,
         state(|it| Ok(it.stats())) => Stats;
     GetClusterVersion => ClusterVersion, Memory,
@@ -485,6 +498,14 @@ fn list<T: FromWire<W>, W>(
         return Err(malformed(format!("{name} must have at most {items_max} items")));
     }
     field(name, wire)
+}
+
+fn money_filter(wire: v1::MoneyFilter) -> Result<MoneyFilter, Refusal> {
+    Ok(MoneyFilter {
+        open_attempts: wire.open_attempts,
+        owed_refunds: wire.owed_refunds,
+        organisation: field("organisation", wire.organisation)?,
+    })
 }
 
 fn email_address(email: String) -> Result<String, Refusal> {

@@ -1,6 +1,9 @@
 //! Facts by which access is withdrawn: the kinds of users, the versions of a booking's links and codes, and the authors
 //! of an organisation's grants. They are stored from cluster version 3 on.
 
+use bincode::de::Decoder;
+use bincode::enc::Encoder;
+use bincode::error::{DecodeError, EncodeError};
 use bincode::{Decode, Encode};
 use rowlock_proto::ids::{RequestKey, UserId};
 
@@ -91,8 +94,25 @@ pub struct Replacement {
 /// Replaced codes of one ticket whose causes are kept.
 const REPLACEMENTS_MAX: usize = 4;
 
+/// A replaced code whose visitor is still inside. It admits nobody, but they can leave with it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = EntryCode)]
+#[non_exhaustive]
+pub struct EntryCode {
+    pub place: u32,
+    /// The ticket's version in the code.
+    pub version: u32,
+}
+
+impl EntryCode {
+    #[doc(hidden)]
+    pub const fn new(place: u32, version: u32) -> Self {
+        Self { place, version }
+    }
+}
+
 /// The links and codes of a booking that have ended.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, FromWire, IntoWire)]
 #[wire(message = BookingAccess, or_default)]
 #[non_exhaustive]
 pub struct BookingAccess {
@@ -104,9 +124,30 @@ pub struct BookingAccess {
     pub replacements: Vec<Replacement>,
     /// True if the buyer's email address was deleted. It is derived for answers, and stored as false.
     pub address_deleted: bool,
+    /// They are derived for answers, and stored with the records of the doors.
+    pub entry_codes: Vec<EntryCode>,
+}
+
+impl Encode for BookingAccess {
+    fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
+        let Self { link_version, link_key, replacements, address_deleted, entry_codes: _ } = self;
+        (link_version, link_key, replacements, address_deleted).encode(encoder)
+    }
+}
+
+impl<C> Decode<C> for BookingAccess {
+    fn decode<D: Decoder<Context = C>>(decoder: &mut D) -> Result<Self, DecodeError> {
+        let (link_version, link_key, replacements, address_deleted) = Decode::decode(decoder)?;
+        Ok(Self { link_version, link_key, replacements, address_deleted, entry_codes: Vec::new() })
+    }
 }
 
 impl BookingAccess {
+    /// Returns the version of the code with which a ticket's visitor came in, if it was replaced since.
+    pub fn entry_version(&self, place: u32) -> Option<u32> {
+        self.entry_codes.iter().find(|code| code.place == place).map(|code| code.version)
+    }
+
     /// Returns why the code with this version of a ticket was replaced.
     pub fn cause(&self, place: u32, version: u32) -> ReplacementCause {
         let found = self.replacements.iter().find(|it| (it.place, it.version) == (place, version));

@@ -39,8 +39,10 @@ use crate::money::purchases::PurchaseCommand;
 use crate::money::seasons::{
     SeasonAmendment, SeasonHold, SeasonOptions, TypedPrice, check_link, check_typed_prices,
 };
+use crate::operations::OperationCommand;
 use crate::refusal::{Refusal, invalid};
 use crate::requests::{RequestId, StepOrigin, check_outcome};
+use crate::reservations::{Reservation, WantedPlaces};
 use crate::risk::RiskCommand;
 use crate::rows::{Subject, Wanted};
 use crate::terms::TermsCommand;
@@ -188,6 +190,17 @@ pub enum CommandKind {
         booking: BookingId,
         types: Vec<TypedPrice>,
     },
+    /// Checks a change of a booking's places, and keeps those that it would gain for that booking.
+    ReservePlaces {
+        booking: BookingId,
+        reservation: Reservation,
+        wanted: Box<WantedPlaces>,
+    },
+    /// Frees the reserved places that the booking has not taken.
+    EndReservation {
+        booking: BookingId,
+        reservation: Reservation,
+    },
     /// Holds one date of a season ticket.
     HoldForSeason {
         event: EventId,
@@ -290,7 +303,7 @@ pub enum CommandKind {
         RevokeCancellation
     ))]
     Life(LifeCommand),
-    #[wire(cases(VoidTicket, CheckOutTicket, MergeScans))]
+    #[wire(cases(VoidTicket, CheckOutTicket, UndoAdmission, MergeScans))]
     Door(DoorCommand),
     /// Sales without a payment provider, and other commands about money.
     Money(MoneyCommand),
@@ -298,6 +311,8 @@ pub enum CommandKind {
     Consumer(ConsumerCommand),
     /// The queue of emails.
     Email(EmailCommand),
+    /// The table of operations.
+    Operation(OperationCommand),
     /// Waitlist of an event.
     Waitlist(WaitlistCommand),
     /// Terms on which an event is sold.
@@ -474,6 +489,8 @@ commands! {
     440 "hold-for-season" 97 => HoldForSeason { event, hold } since V3, Grows, of_event(event), [];
     441 "link-season" 98 => LinkSeason { booking, parts, cards } since V3, Upkeep, of_booking(booking), [];
     442 "amend-season-hold" 120 => AmendSeasonHold { booking, amendment } since V4, Grows, of_booking(booking), [];
+    520 "reserve-places" 144 => ReservePlaces { booking, reservation, wanted } since V5, Upkeep, of_booking(booking), [];
+    521 "end-reservation" 145 => EndReservation { booking, reservation } since V5, Upkeep, of_booking(booking), [];
     28 "set-buyer" 45 => SetBuyer { booking, buyer }, Upkeep, of_booking(booking), [];
     400 "correct-buyer" 94 => CorrectBuyer { booking, buyer, correction } since V3, Upkeep, of_booking(booking), [];
     // Guests and friends only finish a sale or a transfer.
@@ -519,6 +536,7 @@ commands! {
         140 "void-ticket" 0 => Void { booking, place, reason }, Upkeep, of_booking(booking), [];
         141 "merge-scans" 1 => Merge { event, scans }, Upkeep, of_event(event), [];
         320 "check-out-ticket" 36 => CheckOut { booking, place, seen_ms } since V2, Upkeep, of_booking(booking), [];
+        510 "undo-admission" 141 => Undo { booking, place, scan } since V5, Upkeep, of_booking(booking), [];
     }
 
     group 29 => Money(MoneyCommand) {
@@ -561,6 +579,12 @@ commands! {
         411 "postpone-email" 1 => Postpone { recipient, id, expected, token, due_ms, content } since V3, Upkeep, None, [];
         412 "remove-email" 2 => Remove { recipient, id, expected } since V3, Upkeep, None, [];
         413 "erase-emails" 3 => Erase { recipient } since V3, Upkeep, None, [];
+    }
+
+    // Refunds and chargebacks are operations too, so a shard that is short of space still takes one.
+    group 140 => Operation(OperationCommand) {
+        500 "begin-operation" 0 => Begin { operation } since V5, Upkeep, None, [];
+        501 "save-operation" 1 => Save { id, expected, standing } since V5, Upkeep, None, [];
     }
 
     group 31 => Waitlist(WaitlistCommand) {
@@ -688,8 +712,11 @@ impl CommandKind {
         if since <= in_force || matches!(self, Self::RaiseVersion { .. }) {
             return Ok(());
         }
+
+        // Raising a cluster to the minimum leaves the way back to the previous release open, so it is the better advice.
+        let flag = if since <= ClusterVersion::MINIMUM { " --minimum" } else { "" };
         let detail = format!(
-            "{} needs cluster version {since}, and version {in_force} is in force: an operator has to run `rowctl upgrade finalize`",
+            "{} needs cluster version {since}, and version {in_force} is in force: an operator has to run `rowctl upgrade finalize{flag}`",
             self.code().name()
         );
         Err(Refusal { detail, ..Refusal::of(ErrorCode::UpgradeNotFinalized) })
@@ -792,6 +819,7 @@ impl CommandKind {
                 check_typed_prices(types, types.len().min(crate::limits::SEATS_PER_HOLD_MAX))
             }
             Self::HoldForSeason { hold, .. } => hold.check(),
+            Self::ReservePlaces { wanted, .. } => wanted.check(),
             Self::AmendSeasonHold { amendment, .. } => amendment.check(),
             Self::LinkSeason { booking, parts, cards } => check_link(*booking, parts, cards),
             Self::Life(life) => life.check(),
@@ -827,6 +855,7 @@ impl CommandKind {
             Self::Money(money) => money.check(),
             Self::Consumer(command) => command.check(),
             Self::Email(command) => command.check(),
+            Self::Operation(command) => command.check(),
             Self::Waitlist(waitlist) => waitlist.check(),
             Self::Terms(terms) => terms.check(),
             Self::UserList(list) => list.check(),
@@ -838,6 +867,7 @@ impl CommandKind {
             Self::ExtendHold { .. }
             | Self::TransferTicket { .. }
             | Self::UnredeemTicket { .. }
+            | Self::EndReservation { .. }
             | Self::PublishEvent { .. }
             | Self::CancelEvent { .. }
             | Self::ReleaseHold { .. }

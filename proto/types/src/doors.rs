@@ -26,6 +26,9 @@ pub enum DoorCommand {
     /// Checks a visitor out. `seen_ms` is the time by an offline door's own clock, or 0 for now.
     #[wire(name = CheckOutTicket)]
     CheckOut { booking: BookingId, place: u32, seen_ms: u64 },
+    /// Undoes the admission that the scan with this key has made, and no other.
+    #[wire(name = UndoAdmission)]
+    Undo { booking: BookingId, place: u32, scan: RequestKey },
 }
 
 /// One scan of a ticket, as the door recorded it.
@@ -46,7 +49,7 @@ impl DoorCommand {
     pub fn check(&self) -> Result<(), Refusal> {
         match self {
             Self::Void { reason, .. } => required("reason", reason),
-            Self::CheckOut { .. } => Ok(()),
+            Self::CheckOut { .. } | Self::Undo { .. } => Ok(()),
             Self::Merge { scans, .. } => {
                 if scans.is_empty() || scans.len() > SCANS_MAX {
                     return Err(invalid(format!("a batch must have 1 to {SCANS_MAX} scans")));

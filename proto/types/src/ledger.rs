@@ -1,7 +1,7 @@
 //! Details of the money of a sold booking, as readers see them.
 
 use bincode::{Decode, Encode};
-use rowlock_proto::ids::{BookingId, UserId};
+use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 
 use crate::money::combined::CombinedOrder;
 use crate::money::moves::Move;
@@ -32,7 +32,13 @@ pub struct LedgerView {
     pub season: Option<SeasonDate>,
     pub chargeback_shifts: Vec<ChargebackShift>,
     pub refund_reports: Vec<RefundReport>,
+    pub refund_keys: Vec<RequestKey>,
+    pub exchange_keys: Vec<RequestKey>,
+    pub is_no_move: bool,
 }
+
+/// Most refunds of an amount that one booking may have.
+pub const AMOUNT_REFUNDS_MAX: usize = 32;
 
 /// A refund that was paid at the desk with a named tender.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, IntoWire)]

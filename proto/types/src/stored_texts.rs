@@ -31,6 +31,9 @@ pub fn friend_name(ticket: TicketId, version: u32, sender: UserId, address: &str
     format!("{FRIEND}{ticket} {version} {sender} {address}")
 }
 
+/// The reason for which reserved places are blocked. It is only shown: the event's reservations say which they are.
+pub const RESERVED_REASON: &str = "reserved for a change of seats";
+
 pub const CANCELLED_REASON: &str = "event cancelled";
 pub const RETURNED_REASON: &str = "given back by the customer";
 pub const EXCHANGED_REASON: &str = "exchanged";

@@ -396,6 +396,47 @@ impl Rules {
 
 /// The rules that version 5 introduced.
 impl Rules {
+    /// A direct sale whose text reads like that of a move is marked as none.
+    ///
+    /// Earlier versions stored only the text, so a replay under this rule would unlink the moves that have no other record.
+    #[inline]
+    pub(crate) fn sale_text_names_no_move(self) -> bool {
+        self.0 >= ClusterVersion::V5
+    }
+
+    /// New codes also reach a ticket whose visitor is inside, and those that others hold. The admission stays.
+    ///
+    /// Earlier versions left those codes valid, so a replay under this rule would refuse visitors who came in.
+    #[inline]
+    pub(crate) fn renews_every_code(self) -> bool {
+        self.0 >= ClusterVersion::V5
+    }
+
+    /// Only `FollowChange` gives a buyer or new codes to a sold booking whose purchase has others.
+    ///
+    /// Earlier versions changed such a booking alone, so a replay under this rule would bring back old codes and links.
+    #[inline]
+    pub(crate) fn purchase_changes_as_whole(self) -> bool {
+        self.0 >= ClusterVersion::V5
+    }
+
+    /// A chargeback may take a provider's whole charge, even if a part of it was refunded.
+    ///
+    /// Earlier versions took only what the paid refunds had left, so a replay under this rule would record chargebacks
+    /// that were refused.
+    #[inline]
+    pub(crate) fn chargeback_ignores_refunds(self) -> bool {
+        self.0 >= ClusterVersion::V5
+    }
+
+    /// A renewal's hold takes over the places that its subscriber holds for an earlier lead of the same season.
+    ///
+    /// Earlier versions refused those seats as taken, so a replay under this rule would grant holds that were refused.
+    #[inline]
+    pub(crate) fn renewal_succeeds_earlier_hold(self) -> bool {
+        self.0 >= ClusterVersion::V5
+    }
+
     /// No ticket admits while chargebacks have taken its booking's whole price.
     ///
     /// Earlier versions admitted it unless a chargeback had voided it, so a replay under this rule would refuse

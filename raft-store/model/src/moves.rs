@@ -321,7 +321,7 @@ impl Model {
         let booking = self.find_booking(event_no, number, 0).expect("was found before");
         // A seller must not get at a customer's codes, nor at the tickets of an account.
         let had_buyer = booking.address.is_some() || booking.deleted_address.is_some();
-        if !(booking.cart.desk || (recalls && had_buyer)) {
+        if !(booking.cart.desk || (recalls && had_buyer)) || booking.is_part_of_purchase() {
             return refuse(ErrorCode::NotAllowed);
         }
 

@@ -428,14 +428,10 @@ impl Model {
         let received: u64 =
             booking.ledger.provider + booking.ledger.desk.iter().map(|it| it.1).sum::<u64>();
         let paid_back = booking.refunds.iter().filter(|it| !it.2.is_empty()).map(|it| it.1);
-        let mut max =
-            received.saturating_sub(paid_back.sum::<u64>() + booking.ledger.open_chargebacks());
-        // The bank does not know of cash that the desk has paid out.
-        if !booking.ledger.payouts.is_empty() {
-            let unrefunded = booking.unrefunded_at_provider(|it| !it.2.is_empty())
-                + booking.paid_out_for_provider();
-            max = max.max(unrefunded.saturating_sub(booking.ledger.open_chargebacks()));
-        }
+        // A bank can take a provider's whole charge, whatever was refunded.
+        let disputable =
+            received.saturating_sub(paid_back.sum::<u64>()).max(booking.ledger.own_funds()[0]);
+        let max = disputable.saturating_sub(booking.ledger.open_chargebacks());
         if amount > max {
             return Response::Refused(ErrorCode::ChargebackTooMuch, Vec::new(), max);
         }

@@ -5,8 +5,8 @@
 use rowlock_proto::error_code::ErrorCode;
 
 use crate::data::{
-    Booking, BookingNo, BookingState, Card, ChangeAction, Model, NewCard, Purchase, PurchaseStep,
-    Response, refuse,
+    Booking, BookingNo, BookingState, Card, ChangeAction, Model, MoveState, NewCard, Purchase,
+    PurchaseStep, Response, refuse,
 };
 
 const CHANGE_KEYS_MAX: usize = 8;
@@ -44,6 +44,14 @@ impl Booking {
     fn is_with_friend(&self, place: u32) -> bool {
         let holder = self.tickets.get(&place).and_then(|ticket| ticket.0);
         holder.is_some_and(|holder| holder != self.user)
+    }
+
+    /// True for a sold booking that is linked to others, whose buyer and codes only change together with theirs.
+    pub(super) fn is_part_of_purchase(&self) -> bool {
+        let ledger = &self.ledger;
+        let has_moved_out = ledger.moves_out.iter().any(|known| known.state == MoveState::Done);
+        let has_moved = has_moved_out || ledger.move_in.is_some();
+        self.was_sold() && (has_moved || ledger.order.is_some() || ledger.season.is_some())
     }
 
     /// The buyer has replaced one code. Cards of tickets that friends hold end too.
@@ -193,6 +201,9 @@ impl Model {
 
         if self.apply_action(id, action) {
             self.renew_codes(id, matches!(action, ChangeAction::Recall(_)));
+            if matches!(action, ChangeAction::NewCodes) {
+                self.renew_codes_of_friends(id);
+            }
 
             let booking = self.known_booking(id);
             booking.purchase.cards.iter_mut().for_each(|card| card.ended |= card.version < epoch);
@@ -233,7 +244,16 @@ impl Model {
         let booking = self.known_booking(id).clone();
         for (place, ..) in booking.places() {
             if recalls || !booking.is_with_friend(place) {
-                self.recall((id.0, id.1, place), booking.user);
+                self.reissue((id.0, id.1, place), booking.user);
+            }
+        }
+    }
+
+    fn renew_codes_of_friends(&mut self, id: BookingNo) {
+        let booking = self.known_booking(id).clone();
+        for (&place, ticket) in &booking.tickets {
+            if let Some(friend) = ticket.0.filter(|&holder| holder != booking.user) {
+                self.reissue((id.0, id.1, place), friend);
             }
         }
     }

@@ -121,7 +121,14 @@ impl Model {
         version: u32,
         to: u64,
     ) -> Response {
-        let (holder, ticket) = match self.ticket(event_no, number, place) {
+        // A friend can replace their own code whatever its use, and during a chargeback.
+        let of_friend = self.ticket_with_code((event_no, number, place)).filter(|ticket| {
+            ticket.0 == Some(to) && self.known_booking((event_no, number)).user != to
+        });
+        let is_friends_renewal = of_friend.is_some();
+        let found =
+            of_friend.map_or_else(|| self.ticket(event_no, number, place), |it| Ok((to, it)));
+        let (holder, ticket) = match found {
             Ok(found) => found,
             Err(code) => return refuse(code),
         };
@@ -137,35 +144,37 @@ impl Model {
         let booking = self.find_booking(event_no, number, 0).expect("its ticket was found");
         let visited_ms = booking.check_ins.last_visit(place).map(|(_, at_ms)| *at_ms);
         for at_ms in ticket.2.iter().map(|scan| scan.1).chain(visited_ms) {
-            if !self.scan_is_from_earlier_day((event_no, number, place), at_ms) {
+            if !is_friends_renewal
+                && !self.scan_is_from_earlier_day((event_no, number, place), at_ms)
+            {
                 return Response::Refused(ErrorCode::TicketRedeemed, Vec::new(), at_ms);
             }
         }
         let booking = self.find_booking(event_no, number, 0).expect("its ticket was found");
         if to == holder && to == booking.user {
+            if booking.is_part_of_purchase() {
+                return refuse(ErrorCode::NotAllowed);
+            }
             booking.link_version += 1;
             booking.end_cards_with_code_of(place);
         }
         self.store_ticket(event_no, number, place, (Some(to), version + 1, ticket.2))
     }
 
-    /// Gives a ticket to its buyer with a new code, unless it is void or its visitor is inside.
-    pub(super) fn recall(&mut self, (event_no, number, place): (usize, u32, u32), buyer: u64) {
-        // A chargeback does not count, since it can be reversed.
-        let is_cancelled = self.events[event_no].state == EventState::Cancelled;
-        let booking = self.find_booking(event_no, number, 0).expect("was found before");
+    /// Returns a ticket unless it is void. A chargeback does not count, since it can be reversed.
+    fn ticket_with_code(&mut self, (event_no, number, place): (usize, u32, u32)) -> Option<Ticket> {
+        let is_cancelled = self.events.get(event_no)?.state == EventState::Cancelled;
+        let booking = self.find_booking(event_no, number, 0)?;
         let has_ended =
             booking.removed.contains(&place) || booking.check_ins.voids.contains_key(&place);
-        if is_cancelled || has_ended || booking.state != BookingState::Confirmed {
-            return;
-        }
+        let is_void = is_cancelled || has_ended || booking.state != BookingState::Confirmed;
+        (!is_void).then(|| booking.tickets.get(&place).cloned().unwrap_or_default())
+    }
 
-        let (_, version, scan) = booking.tickets.get(&place).cloned().unwrap_or_default();
-        if scan
-            .as_ref()
-            .is_none_or(|it| self.scan_is_from_earlier_day((event_no, number, place), it.1))
-        {
-            self.store_ticket(event_no, number, place, (Some(buyer), version + 1, scan));
+    /// Gives a ticket to `holder` with a new code, unless it is void. Its admission stays.
+    pub(super) fn reissue(&mut self, (event_no, number, place): (usize, u32, u32), holder: u64) {
+        if let Some((_, version, scan)) = self.ticket_with_code((event_no, number, place)) {
+            self.store_ticket(event_no, number, place, (Some(holder), version + 1, scan));
         }
     }
 

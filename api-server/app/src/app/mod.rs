@@ -3,7 +3,6 @@
 pub(crate) mod as_indexed;
 mod attempt;
 pub mod attributes;
-mod change_backlog;
 pub mod duties;
 mod edit_lock;
 pub(crate) mod feed_ages;
@@ -11,6 +10,7 @@ pub(crate) mod feed_gaps;
 pub mod fleet;
 pub(crate) mod job_leases;
 pub(crate) mod job_leftovers;
+pub(crate) mod operation_runner;
 pub mod payment_quota;
 pub(crate) mod payment_state;
 pub(crate) mod quorum;
@@ -42,9 +42,9 @@ use rowlock_proto::{SeatMapHash, Slot, UserId};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 use tokio_util::sync::CancellationToken;
 
-use self::change_backlog::ChangeBacklog;
 use self::fleet::Fleet;
 use crate::app::duties::Duties;
+use crate::app::operation_runner::OperationRunner;
 use crate::app::payment_quota::PaymentQuota;
 use crate::app::payment_state::{PendingRestore, RunningPayments};
 use crate::app::quorum::QuorumCheck;
@@ -116,7 +116,7 @@ pub struct Options {
     /// Number of waiting room entries per minute above which each entry needs a proof of work; `None` means never.
     pub proof_of_work_from: Option<u32>,
     pub mailer: Arc<dyn Mailer>,
-    /// Directory for the emails that wait for a retry; with `None` they are only in memory.
+    /// Directory in which an earlier release may have left queued emails. They are moved to the cluster.
     pub email_queue_dir: Option<PathBuf>,
     /// Daily limits of the emails that organisers have sent to ticket holders.
     pub email_limits: EmailLimits,
@@ -274,7 +274,7 @@ pub struct Parts {
     pub recent_requests: RecentRequests,
     pub idempotency_cache: IdempotencyCache,
     pub running_payments: RunningPayments,
-    pub(crate) change_backlog: ChangeBacklog,
+    pub(crate) operation_runner: OperationRunner,
     pub payment_quota: PaymentQuota,
     /// The shards whose payments this server reconciles. It also finishes their abandoned changes, and with the first shard
     /// it does the work that follows a restore.
@@ -293,8 +293,6 @@ pub struct Parts {
     pub(crate) sellable: SellableCache,
     pub(crate) subscriber_tables: SubscriberTables,
     pub(crate) renewal_scans: RenewalScans,
-    /// For the first date of renewals, the sequence number up to which they hold their further dates.
-    pub(crate) complete_renewals: ValueCache<EventId, u32>,
     pub verified_buyers: bool,
     pub proof_of_work: ProofOfWork,
     pub risk: Risk,
@@ -410,7 +408,7 @@ impl App {
             recent_requests: RecentRequests::default(),
             idempotency_cache: IdempotencyCache::default(),
             running_payments: RunningPayments::default(),
-            change_backlog: ChangeBacklog::default(),
+            operation_runner: OperationRunner::default(),
             payment_quota: PaymentQuota::default(),
             reconciled_shards: Duties::default(),
             pending_restore: PendingRestore::default(),
@@ -426,7 +424,6 @@ impl App {
             sellable: SellableCache::default(),
             subscriber_tables: SubscriberTables::default(),
             renewal_scans: RenewalScans::default(),
-            complete_renewals: ValueCache::default(),
             verified_buyers: options.verified_buyers,
             proof_of_work: ProofOfWork::new(options.proof_of_work_from),
             risk: Risk::default(),

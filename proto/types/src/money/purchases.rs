@@ -45,7 +45,7 @@ pub enum PurchaseCommand {
 pub enum ChangeAction {
     /// The booking takes only the epoch, since it has another buyer.
     Skip,
-    /// Ends the buyer's links, cards and unused codes.
+    /// Ends the links, the cards and all codes. Tickets stay with their holders, and admissions stay.
     NewCodes,
     /// Sets the buyer. A replaced email address ends the links, the cards and the buyer's unused codes.
     SetBuyer,

@@ -76,8 +76,8 @@ layouts! {
     Refund { key, amount, decided_ms, reason, reference } without { taxes };
     Money {
         receipts, direct, charged, desk_refunds, chargebacks, absorbed, added, exchanges
-    } without { return_fees, adjustments, documents, links, chargeback_shifts, refund_reports };
-    Note { void, merged, conflicts } without { undone, visit };
+    } without { return_fees, adjustments, documents, links, chargeback_shifts, refund_reports, is_no_move };
+    Note { void, merged, conflicts } without { undone, visit, entry_version };
     Account {
         passwords, verified_ms, sessions as Numbered, links, deleted, api_keys as Numbered
     } without { texts, ended };

@@ -223,7 +223,8 @@ impl BlockOfExtras {
 }
 
 /// The `Money` of the bookings in one block, omitting bookings without any. Version 2 appends return fees, version 3
-/// receipts, version 4 adjustments, version 5 links, version 6 shifts of chargebacks, and version 7 reports of refunds.
+/// receipts, version 4 adjustments, version 5 links, version 6 shifts of chargebacks, version 7 reports of refunds, and
+/// version 8 the sales that are no moves.
 #[derive(Debug)]
 pub struct BlockOfMoney;
 
@@ -246,12 +247,15 @@ impl BlockOfMoney {
         let reported = all.iter().map(|&(position, V1(money))| (position, &money.refund_reports));
         let reported: Vec<_> = reported.filter(|(_, reports)| !reports.is_empty()).collect();
 
+        let no_moves = all.iter().filter(|(_, V1(money))| money.is_no_move);
+        let no_moves: Vec<u16> = no_moves.map(|&(position, _)| position).collect();
+
         let writer = Writer::new(all, 256).list(&fees).list(&receipts).list(&adjusted);
-        writer.list(&linked).list(&shifted).list(&reported).finish()
+        writer.list(&linked).list(&shifted).list(&reported).list(&no_moves).finish()
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Vec<(u16, Money)>, Error> {
-        let (all, mut lists) = Reader::new(bytes, 7)?;
+        let (all, mut lists) = Reader::new(bytes, 8)?;
         let (fees, receipts) = (lists.list()?, lists.list::<(u16, Paper)>()?);
         let mut all: Vec<(u16, Money)> = unwrap_v1(all);
         for (position, adjustments) in lists.list()? {
@@ -263,8 +267,11 @@ impl BlockOfMoney {
         for (position, shifts) in lists.list()? {
             find(&mut all, position)?.chargeback_shifts = shifts;
         }
-        for (position, reports) in lists.last_list()? {
+        for (position, reports) in lists.list()? {
             find(&mut all, position)?.refund_reports = reports;
+        }
+        for position in lists.last_list()? {
+            find(&mut all, position)?.is_no_move = true;
         }
         for (position, fees) in fees {
             find(&mut all, position)?.return_fees = fees;
@@ -277,29 +284,34 @@ impl BlockOfMoney {
 }
 
 /// Door notes of one block of bookings, by booking and place. Version 2 appends the scans that were undone,
-/// and version 3 the visits.
+/// version 3 the visits, and version 4 the replaced codes with which visitors are inside.
 #[derive(Debug)]
 pub struct BlockOfNotes;
 
 impl BlockOfNotes {
     pub fn encode<'a>(notes: impl Iterator<Item = (&'a (u32, u32), &'a Note)>) -> Vec<u8> {
         let (mut all, mut undone, mut visits) = (Vec::new(), Vec::new(), Vec::new());
+        let mut entries = Vec::new();
         for (ticket, note) in notes {
+            entries.extend(note.entry_version.map(|version| (ticket, version)));
             all.push((ticket, V1(note)));
             undone.extend(note.undone.iter().map(|scan| (ticket, scan)));
             visits.extend(note.visit.iter().map(|visit| (ticket, visit)));
         }
-        Writer::new(all, 256).list(&undone).list(&visits).finish()
+        Writer::new(all, 256).list(&undone).list(&visits).list(&entries).finish()
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Vec<Noted>, Error> {
-        let (all, mut lists) = Reader::new(bytes, 3)?;
+        let (all, mut lists) = Reader::new(bytes, 4)?;
         let mut all: Vec<Noted> = unwrap_v1(all);
         for (ticket, scan) in lists.list()? {
             find(&mut all, ticket)?.undone.push(scan);
         }
-        for (ticket, visit) in lists.last_list()? {
+        for (ticket, visit) in lists.list()? {
             find(&mut all, ticket)?.visit = Some(visit);
+        }
+        for (ticket, version) in lists.last_list()? {
+            find(&mut all, ticket)?.entry_version = Some(version);
         }
         Ok(all)
     }
@@ -582,6 +594,14 @@ mod tests {
 
     /// Golden bytes for a ticket that came in at door "n" at time 5, and left at time 9.
     const VISITED: &str = concat!("03", "01", "0102000000", "00", "01", "0102", "016e0509");
+
+    #[test]
+    fn entry_codes_are_appended_after_visits() {
+        let noted = ((1, 2), Note { entry_version: Some(7), ..Note::default() });
+        let bytes = BlockOfNotes::encode(std::iter::once((&noted.0, &noted.1)));
+        assert_eq!(bytes, [4, 1, 1, 2, 0, 0, 0, 0, 0, 1, 1, 2, 7]);
+        assert_eq!(BlockOfNotes::decode(&bytes).unwrap(), [noted]);
+    }
 
     #[test]
     fn visits_are_appended_after_undone_scans() {

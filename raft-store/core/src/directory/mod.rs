@@ -4,6 +4,7 @@
 
 pub mod accounts;
 pub(crate) mod email_queue;
+pub(crate) mod operations;
 pub mod organisations;
 pub mod user_lists;
 pub(crate) mod users;
@@ -15,6 +16,7 @@ use rowlock_types::rows::EmailHash;
 
 use self::accounts::Account;
 use self::email_queue::Emails;
+use self::operations::Operations;
 use self::organisations::budgets::Budgets;
 use self::organisations::receipt_numbers::{LastNumbers, Numbers};
 use self::organisations::shifts::{Shifts, Tills};
@@ -42,6 +44,7 @@ pub(crate) struct Directory {
     pub last_numbers: Cached<OrganisationId, LastNumbers>,
     pub budgets: Budgets,
     pub emails: Emails,
+    pub operations: Operations,
     pub tills: Tills,
     pub shifts: Cached<OrganisationId, Shifts>,
 }
@@ -57,5 +60,6 @@ impl Directory {
             account.audit(user, is_registered, found);
         }
         self.audit_organisations(found);
+        self.operations.audit(found);
     }
 }

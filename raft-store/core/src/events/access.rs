@@ -26,6 +26,9 @@ impl Event {
 
     pub(super) fn access_view(&self, seq: u32) -> Option<Box<BookingAccess>> {
         let mut view = self.access.get(&seq).cloned().map(Box::new);
+        if let Some(view) = &mut view {
+            view.entry_codes = self.doors.entry_codes_of(seq).collect();
+        }
         if self.buyers.is_address_deleted(seq) {
             view.get_or_insert_default().address_deleted = true;
         }

@@ -47,9 +47,27 @@ pub(crate) struct Indexes {
     pub collecting: BTreeSet<(u64, EventId)>,
     /// Archived events that are in memory.
     pub archived_here: BTreeSet<EventId>,
+    /// Events that have a booking in payment, or owe a refund.
+    pub unfinished_money: BTreeSet<EventId>,
+}
+
+impl Event {
+    /// Returns true if the event has a booking in payment, or owes a refund. It may be cold.
+    pub(crate) const fn has_unfinished_money(&self) -> bool {
+        self.seats().open_attempts() > 0 || self.revenue.owed > 0
+    }
 }
 
 impl Context<'_> {
+    /// Updates the event's entry in `Indexes::unfinished_money`.
+    pub(crate) fn index_unfinished_money(&mut self) {
+        if self.event.has_unfinished_money() {
+            self.indexes.unfinished_money.insert(self.event.id);
+        } else {
+            self.indexes.unfinished_money.remove(&self.event.id);
+        }
+    }
+
     /// Adds a new hold with its deadline, and returns its places. The caller has checked that they are free.
     pub(crate) fn add_hold(&mut self, booking: Booking) -> Places {
         let deadline = self.deadline_of(&booking);
@@ -82,7 +100,12 @@ impl Context<'_> {
             self.add_deadline(deadline);
         }
 
+        let had_open_attempts = self.event.seats().open_attempts() > 0;
         let (places, unblocked) = self.event.transition(seq, from, to);
+        if had_open_attempts != (self.event.seats().open_attempts() > 0) {
+            self.index_unfinished_money();
+        }
+
         self.touch_seats(&places.seats);
         self.touch_booking(seq);
         (places, unblocked)

@@ -1,11 +1,12 @@
 //! Door records of an event.
 //!
-//! Invariants: a ticket has a note only if it was voided, scanned offline or had an admission ended. The counts per
-//! door are those of the redeemed tickets. They are derived, are never 0, and are not stored.
+//! Invariants: a ticket has a note only if it was voided, scanned offline, had an admission ended, or got a new code during
+//! one. The counts per door are those of the redeemed tickets. They are derived, are never 0, and are not stored.
 
 use std::collections::BTreeMap;
 
 use rowlock_proto::ids::RequestKey;
+use rowlock_types::access::EntryCode;
 use rowlock_types::doors::{Visit, Void};
 
 use crate::record_key::BOOKINGS_PER_BLOCK;
@@ -31,6 +32,8 @@ pub struct Note {
     pub undone: Vec<Undone>,
     /// The last admission that ended without being undone. Once set, it is never cleared. Since cluster version 2.
     pub visit: Option<Visit>,
+    /// The version of the code that made the present admission, if the ticket has a newer one. Since cluster version 5.
+    pub entry_version: Option<u32>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, bincode::Encode, bincode::Decode)]
@@ -97,6 +100,12 @@ impl DoorLog {
     pub fn visits_of(&self, seq: u32) -> impl Iterator<Item = (u32, &Visit)> {
         let notes = self.notes.range((seq, 0)..=(seq, u32::MAX));
         notes.filter_map(|(&(_, place), note)| Some((place, note.visit.as_ref()?)))
+    }
+
+    /// Returns the replaced codes with which visitors of a booking are inside.
+    pub(crate) fn entry_codes_of(&self, seq: u32) -> impl Iterator<Item = EntryCode> {
+        let notes = self.notes.range((seq, 0)..=(seq, u32::MAX));
+        notes.filter_map(|(&(_, place), note)| Some(EntryCode::new(place, note.entry_version?)))
     }
 
     /// Redemptions of a ticket that were undone.

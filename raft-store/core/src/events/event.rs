@@ -53,6 +53,7 @@ use crate::seats::layout::Layout;
 use crate::seats::numbering::Numbering;
 use crate::seats::ownership::{Claim, Moved, Seats, StoredSeats};
 use crate::seats::priced_seats::PricedSeats;
+use crate::seats::reserved::Reserved;
 use crate::table::Table;
 
 /// Time for which a refusal is remembered.
@@ -93,6 +94,8 @@ pub struct Event {
     pub(crate) purchases: Purchases,
     /// Changes of purchases that are not finished, by the number of their root. A cold event keeps them.
     pub(crate) pending_changes: BTreeMap<u32, PendingChange>,
+    /// Open reservations of places, and those that ended recently. Each change of several dates has one for each booking.
+    pub(crate) reservations: Vec<Reserved>,
     /// Fraud thresholds, and risk notes on orders.
     pub risk: Risk,
     /// Remembered refusals, oldest first; `refusals_from` is the number of the first.
@@ -170,6 +173,7 @@ impl Event {
             booking_attributes: BookingAttributes::default(),
             access: BTreeMap::new(),
             version_floor: VersionFloor::default(),
+            reservations: Vec::new(),
             risk: Risk::default(),
             refusals: VecDeque::new(),
             refusals_from: 0,

@@ -69,6 +69,7 @@ impl Event {
                 .then(|| Box::new(LedgerView { refund_reports, ..LedgerView::default() }));
         }
         let (price, by) = (self.price_of(booking), booking.adjustments());
+        let exchanges = booking.money.iter().flat_map(|money| &money.exchanges);
         Some(Box::new(LedgerView {
             cash_rounding: price.rounding,
             reduction: price.reduction,
@@ -85,6 +86,9 @@ impl Event {
             season: booking.season().cloned(),
             chargeback_shifts: booking.chargeback_shifts().to_vec(),
             refund_reports: booking.refund_reports().to_vec(),
+            refund_keys: booking.refunds().iter().map(|refund| refund.key).collect(),
+            exchange_keys: exchanges.map(|exchange| exchange.key).collect(),
+            is_no_move: booking.money.as_ref().is_some_and(|money| money.is_no_move),
         }))
     }
 

@@ -5,6 +5,7 @@ use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_types::money::{DirectSale, Receipt};
+use rowlock_types::stored_texts::origin_of_move;
 use rowlock_types::{Answer, ChangeKind, MoneyChange, Refusal, SYSTEM, Tender};
 
 use crate::events::context::Context;
@@ -74,6 +75,14 @@ impl Context<'_> {
         let receipt = receipt_for_sale(sale, key, self.outbox.clock.now_ms);
         self.record_direct_sale(id.locator().seq(), receipt);
         self.record_till_sale(sale.tender, sale.amount);
+
+        // Old moves are recorded only in these texts, so readers would take this sale for one.
+        let texts = [&sale.reference, &sale.reason];
+        if self.outbox.rules().sale_text_names_no_move()
+            && texts.iter().any(|text| origin_of_move(text).is_some())
+        {
+            self.change_money(id.locator().seq(), |money| money.is_no_move = true);
+        }
 
         let DirectSale { tender, amount, reference, reason } = sale.clone();
         let change = MoneyChange::SoldDirect { booking: id, tender, amount, reference, reason };

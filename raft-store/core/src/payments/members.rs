@@ -1,11 +1,14 @@
 //! How far the bookings of a purchase have followed its changes (`sales/purchase_changes.rs`). They may lie in different
-//! shards, so each shard only lists its own, and `rowctl verify` compares them.
+//! shards, so each shard only lists its own, and `rowctl verify` compares them. The same goes for the dates of renewals.
 
-use rowlock_proto::ids::BookingId;
+use rowlock_proto::ids::{BookingId, EventId};
+use rowlock_types::money::Chargeback;
+use rowlock_types::money::seasons::SeasonDate;
 use rowlock_types::moves::MoveState;
 
 use crate::events::event::Event;
 use crate::seats::booking::Booking;
+use crate::seats::ownership::Claim;
 
 /// A paid booking of a purchase that has several.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,6 +22,9 @@ pub struct Member {
     pub parts: Vec<BookingId>,
     /// The bookings to which places were moved, each with the epoch that it took along.
     pub moves: Vec<(BookingId, u32)>,
+    pub chargebacks: Vec<Chargeback>,
+    /// The amount that was charged, and neither paid back, carried on nor charged back.
+    pub kept: u64,
 }
 
 impl Member {
@@ -50,6 +56,29 @@ impl Member {
             origin,
             parts,
             moves,
+            chargebacks: booking.money.iter().flat_map(|it| &it.chargebacks).cloned().collect(),
+            kept: booking.net_charged(event.total_of(booking)),
+        })
+    }
+}
+
+/// A date of an unpaid renewal that holds its places.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RenewalDate {
+    pub booking: BookingId,
+    pub event: EventId,
+    pub date: SeasonDate,
+    pub expires_ms: u64,
+}
+
+impl RenewalDate {
+    pub(super) fn of(event: &Event, booking: &Booking) -> Option<Self> {
+        let date = booking.season().filter(|date| date.renewal)?;
+        (Claim::of(booking.state()) == Claim::Held).then(|| Self {
+            booking: booking.id,
+            event: event.id,
+            date: date.clone(),
+            expires_ms: booking.expires_ms,
         })
     }
 }

@@ -111,6 +111,9 @@ impl Context<'_> {
         let after = self.revenue_of(seq);
         self.event.revenue.remove(before);
         self.event.revenue.add(&after);
+        if after.owed != before.owed {
+            self.index_unfinished_money();
+        }
 
         // The reconciler finds unpaid refunds only in events that are not archived.
         if self.event.revenue.owed > 0 && self.event.retention.is_archived() {

@@ -16,7 +16,7 @@ use rowlock_proto::currency::round_cash;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_proto::shard::hash64;
-use rowlock_types::ledger::{Payout, RefundKind};
+use rowlock_types::ledger::{AMOUNT_REFUNDS_MAX, Payout, RefundKind};
 use rowlock_types::money::{BookingRefund, DeskPayment};
 use rowlock_types::{Answer, ChangeKind, EventState, RefundOrder, Refusal, Tender};
 
@@ -25,9 +25,6 @@ use super::{Cause, NewRefund};
 use crate::events::context::Context;
 use crate::request::{check_seller, fingerprint, refuse, require};
 use crate::seats::booking::{Booking, RequestFingerprint};
-
-/// Most refunds of an amount that one booking may have.
-const AMOUNT_REFUNDS_MAX: usize = 32;
 
 impl Booking {
     /// Returns the largest amount that can still be refunded. `total` is the price of the booking's places.

@@ -3,10 +3,12 @@
 
 use rowlock_proto::BookingState;
 use rowlock_proto::ids::BookingId;
+use rowlock_types::EventState;
 use rowlock_types::moves::MoveState;
 
-use super::members::Member;
+use super::members::{Member, RenewalDate};
 use crate::events::event::Event;
+use crate::record_key::EventNo;
 use crate::seats::booking::Booking;
 
 /// Money that went from one booking to another, as one of the two records it.
@@ -30,6 +32,8 @@ pub struct Shares {
     pub received: Vec<Share>,
     /// Listed in the same pass, so that cold events are read only once.
     pub members: Vec<Member>,
+    pub renewals: Vec<RenewalDate>,
+    pub cancelled_events: Vec<EventNo>,
 }
 
 impl Shares {
@@ -65,8 +69,13 @@ impl Shares {
 
     /// Adds the shares of an event, which must not be cold.
     pub fn add(&mut self, event: &Event) {
+        if event.state == EventState::Cancelled {
+            self.cancelled_events.push(event.no());
+        }
+
         for booking in event.bookings().iter() {
             self.members.extend(Member::of(event, booking));
+            self.renewals.extend(RenewalDate::of(event, booking));
             self.add_order(event, booking);
             for known in booking.moves().iter().filter(|it| it.plan.carried > 0) {
                 let mut share = Share {

@@ -143,6 +143,12 @@ macro_rules! record_table {
                 save: state.directory.emails.get((recipient, id)).map(encode_value),
                 load: state.directory.emails.insert(decode(bytes)?),
             }
+            /// An operation, open or finished.
+            120 Operation(id: u128): Always, Owner::Slot(rowlock_proto::OperationId(id).slot()) {
+                keys: state.directory.operations.record_keys(),
+                save: state.directory.operations.get(rowlock_proto::OperationId(id)).map(encode_value),
+                load: state.directory.operations.insert(decode(bytes)?),
+            }
             /// Attributes of a venue (kind 0), an organisation (1) or a name (2).
             59 Attributes(kind: u8, id: u128): OnDemand, Owner::Slot(Slot::of(&id.to_be_bytes())) {
                 keys: state.attributes.all().map(|(&(kind, id), _)| RecordKey::Attributes(kind, id)),
@@ -325,6 +331,12 @@ macro_rules! record_table {
             113 VersionFloor: Retained {
                 save: unless_default(&event.version_floor).map(encode_value),
                 load: event.version_floor = decode(bytes)?,
+            }
+            /// Places that are reserved for bookings.
+            123 Reservations: Body {
+                save: encode_list(&event.reservations),
+                load: event.reservations = decode(bytes)?,
+                evict: reservations, event.reservations.len() * 3 * ENTRY_BYTES,
             }
             /// A pending cancellation.
             38 GracePeriod: Retained {

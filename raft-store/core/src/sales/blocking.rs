@@ -15,6 +15,7 @@ use std::sync::Arc;
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::seat_map::REMOVED_REASON;
+use rowlock_types::stored_texts::RESERVED_REASON;
 use rowlock_types::{Answer, ChangeKind, Refusal, Reply};
 
 use super::hold::check_seats_free;
@@ -23,7 +24,7 @@ use crate::events::event::Event;
 use crate::record_key::RecordKey;
 use crate::request::refuse;
 use crate::seats::blocked::{AreaReason, Blocked};
-use crate::seats::booking::Places;
+use crate::seats::booking::{Place, Places};
 
 /// Maximum number of (area, reason) pairs in one event. Beyond it, an area can only add `COMMON_REASON`.
 const REASONS_MAX: usize = 1_000;
@@ -55,6 +56,7 @@ impl Context<'_> {
 
     fn block_as(&mut self, seats: &[u32], reason: &str, is_removed: bool) -> Answer {
         self.retire_due_owners(seats);
+        self.check_seats_unreserved(seats)?;
         let blocked = self.event.blocked();
         let fresh: Vec<u32> =
             seats.iter().copied().filter(|seat| !blocked.seats.contains_key(seat)).collect();
@@ -91,6 +93,7 @@ impl Context<'_> {
         if !owned.is_empty() {
             return Err(Refusal { seats: owned, ..Refusal::of(ErrorCode::SeatNotBlocked) });
         }
+        self.check_seats_unreserved(seats)?;
         let freed: Vec<u32> =
             seats.iter().copied().filter(|&seat| self.event.unblock(seat)).collect();
         if !freed.is_empty() {
@@ -103,6 +106,7 @@ impl Context<'_> {
 
     /// Sets the number of an area's places that are blocked for this reason.
     pub(crate) fn block_places(&mut self, area: u16, count: u32, reason: &str) -> Answer {
+        self.check_unreserved(|_, place| reason == RESERVED_REASON && place == Place::Area(area))?;
         let reason: AreaReason = (area, reason.into());
         let before = self.event.blocked().places_for(&reason);
         let more = count.saturating_sub(before);

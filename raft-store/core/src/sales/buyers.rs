@@ -162,7 +162,10 @@ impl Context<'_> {
         if is_part && self.outbox.rules().purchase_changes_as_whole() {
             let detail = "the booking's purchase has other bookings, which must change with it; use PUT \
                           /bookings/{bookingId}/buyer or POST /bookings/{bookingId}/new-codes of an API server";
-            return Err(Refusal { detail: detail.to_owned(), ..Refusal::of(ErrorCode::NotAllowed) });
+            return Err(Refusal {
+                detail: detail.to_owned(),
+                ..Refusal::of(ErrorCode::NotAllowed)
+            });
         }
         Ok(())
     }

@@ -11,6 +11,7 @@ pub(crate) mod cart;
 pub(crate) mod hold;
 mod plan_change;
 mod purchase_changes;
+mod reservations;
 pub mod risk;
 pub mod terms;
 pub mod waiting_room;

@@ -45,6 +45,7 @@ impl Context<'_> {
         check_categories(self.event, &layout)?;
         check_areas(self.event, &layout)?;
         check_quotas(self.event, &layout, removed)?;
+        self.check_unreserved(|event, place| layout.category(place) != event.category(place))?;
 
         self.remove_seats(removed)?;
         if to != from {

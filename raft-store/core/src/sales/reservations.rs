@@ -48,7 +48,9 @@ impl Context<'_> {
         reservation: Reservation,
     ) -> Result<bool, Refusal> {
         match self.event.find_reserved(booking, reservation) {
-            Some(known) => require(known.gain.is_some(), ErrorCode::BookingStateConflict).map(|()| true),
+            Some(known) => {
+                require(known.gain.is_some(), ErrorCode::BookingStateConflict).map(|()| true)
+            }
             None => {
                 let is_in_time = !is_too_late(reservation, self.outbox.clock.now_ms);
                 require(is_in_time, ErrorCode::BookingStateConflict).map(|()| false)
@@ -67,7 +69,10 @@ impl Context<'_> {
         for (area, count) in gain.areas() {
             let free = self.event.count_free_on_every_day(area).unwrap_or(0);
             if free < count {
-                return Err(Refusal { limit: free.into(), ..Refusal::of(ErrorCode::NotEnoughSeats) });
+                return Err(Refusal {
+                    limit: free.into(),
+                    ..Refusal::of(ErrorCode::NotEnoughSeats)
+                });
             }
         }
 
@@ -128,7 +133,10 @@ impl Context<'_> {
 
         let serves = |reserved: &&Reserved| {
             reserved.booking == booking
-                && reserved.gain.as_ref().is_some_and(|gain| gain.serves(old, &cart.seats, &cart.areas))
+                && reserved
+                    .gain
+                    .as_ref()
+                    .is_some_and(|gain| gain.serves(old, &cart.seats, &cart.areas))
         };
         self.event.reservations.iter().find(serves).map(|reserved| reserved.reservation)
     }
@@ -179,7 +187,9 @@ impl Context<'_> {
 
     /// Like [`Self::check_unreserved`], for a change of these seats.
     pub(crate) fn check_seats_unreserved(&mut self, seats: &[u32]) -> Result<(), Refusal> {
-        self.check_unreserved(|_, place| matches!(place, Place::Seat(seat) if seats.contains(&seat)))
+        self.check_unreserved(
+            |_, place| matches!(place, Place::Seat(seat) if seats.contains(&seat)),
+        )
     }
 
     fn note_reserved_areas(&mut self, gain: &Gain) {
@@ -245,8 +255,11 @@ impl Event {
         for (area, count) in gain.areas() {
             let reason: AreaReason = (area, Arc::clone(&reason));
             let before = self.blocked().places_for(&reason);
-            let after =
-                if is_reserved { before.saturating_add(count) } else { before.saturating_sub(count) };
+            let after = if is_reserved {
+                before.saturating_add(count)
+            } else {
+                before.saturating_sub(count)
+            };
             self.set_blocked(reason, after);
         }
     }

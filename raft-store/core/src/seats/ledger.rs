@@ -59,6 +59,8 @@ pub struct Money {
     /// Attempts to pay refunds, oldest first, from cluster version 4 on. A refund has at most `FAILURES_MAX` failed ones,
     /// and one that is pending while it is owed.
     pub refund_reports: Vec<RefundReport>,
+    /// True if the text of the direct sale reads like that of a move, although it is none. Only cluster version 5 sets it.
+    pub is_no_move: bool,
 }
 
 /// What ties a booking's money to its places and to other bookings.

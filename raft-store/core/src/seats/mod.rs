@@ -44,3 +44,4 @@ pub(crate) mod numbering;
 pub(crate) mod owners;
 pub(crate) mod ownership;
 pub(crate) mod priced_seats;
+pub(crate) mod reserved;

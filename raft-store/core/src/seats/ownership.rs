@@ -66,6 +66,10 @@ impl Claim {
     }
 }
 
+const fn is_in_payment(state: BookingState) -> bool {
+    matches!(state, Paying | Capturing)
+}
+
 /// Describes places that changed between free, held and sold. Higher layers use it to update their own counts.
 #[derive(Debug)]
 #[must_use]
@@ -92,6 +96,8 @@ pub(crate) struct Seats {
 
     // Derived from the owners, the bookings and the blocked seats.
     counts: SeatCounts,
+    /// Number of bookings that are in payment.
+    open_attempts: u32,
     /// Number of owned or blocked seats in each category. Empty until the first seat is held or blocked.
     taken: Vec<u32>,
     areas: Vec<AreaCounts>,
@@ -138,6 +144,9 @@ impl Seats {
         booking.state = state;
         // A step such as `Held` to `Paying` changes no owner and no count, so it moves no place.
         let places = if from == to { Places::default() } else { booking.places() };
+
+        self.open_attempts += u32::from(is_in_payment(state));
+        self.open_attempts -= u32::from(is_in_payment(step.0));
         self.move_places(seq, places, from, to)
     }
 
@@ -364,6 +373,7 @@ impl Seats {
             evicted: false,
             numbering: Numbering::default(),
             counts: SeatCounts { total, available: total, ..SeatCounts::default() },
+            open_attempts: 0,
             taken: Vec::new(),
             areas: layout.empty_area_counts(),
             free: BTreeMap::new(),
@@ -407,6 +417,7 @@ impl Seats {
 
         counts.available = counts.total.saturating_sub(counts.blocked).saturating_sub(owned);
         seats.taken = seats.count_taken();
+        seats.open_attempts = seats.count_open_attempts();
         seats.counts = counts;
         seats.areas = areas;
         Some(seats)
@@ -513,6 +524,15 @@ impl Seats {
 
     pub(crate) const fn counts(&self) -> SeatCounts {
         self.counts
+    }
+
+    pub(crate) const fn open_attempts(&self) -> u32 {
+        self.open_attempts
+    }
+
+    fn count_open_attempts(&self) -> u32 {
+        let in_payment = self.bookings.iter().filter(|booking| is_in_payment(booking.state));
+        u32::try_from(in_payment.count()).unwrap_or(u32::MAX)
     }
 
     pub(crate) fn areas(&self) -> &[AreaCounts] {

@@ -51,6 +51,12 @@ impl State {
             CommandKind::AmendSeasonHold { booking, amendment } => {
                 self.booking_context(found)?.amend_season_hold(principal, *booking, amendment)
             }
+            CommandKind::ReservePlaces { booking, reservation, wanted } => self
+                .booking_context(found)?
+                .reserve_places(principal, *booking, *reservation, wanted),
+            CommandKind::EndReservation { booking, reservation } => {
+                self.booking_context(found)?.end_reservation(principal, *booking, *reservation)
+            }
             CommandKind::ExtendHold { booking } => {
                 self.booking_context(found)?.extend_hold(principal, key, *booking)
             }
@@ -86,7 +92,10 @@ impl State {
                 self.booking_context(found)?.redeem_ticket(key, *booking, *place, *version, door)
             }
             CommandKind::UnredeemTicket { booking, place } => {
-                self.booking_context(found)?.unredeem_ticket(key, *booking, *place)
+                self.booking_context(found)?.unredeem_ticket(key, *booking, *place, None)
+            }
+            CommandKind::Door(DoorCommand::Undo { booking, place, scan }) => {
+                self.booking_context(found)?.unredeem_ticket(key, *booking, *place, Some(*scan))
             }
             CommandKind::Door(DoorCommand::Void { booking, place, reason }) => {
                 self.booking_context(found)?.void_ticket(key, *booking, *place, reason)
@@ -195,6 +204,9 @@ impl State {
             }
             CommandKind::Consumer(consumer) => self.consumers.apply(outbox, consumer),
             CommandKind::Email(email) => self.directory.emails.apply(outbox, principal, email),
+            CommandKind::Operation(operation) => {
+                self.directory.operations.apply(outbox, principal, operation)
+            }
             CommandKind::SetClusterRecord { epoch, record } => {
                 self.cluster.replace(outbox, *epoch, record)
             }
@@ -399,6 +411,10 @@ impl State {
     ) -> Answer {
         let principal = command.principal;
         let key = command.key;
+
+        // No operation is stored before version 5, so older logs replay as they did.
+        let has_operation = matches!(money, MoneyCommand::BeginOrder { booking, .. }
+            if self.directory.operations.open_for(booking.0, booking.slot()).is_some());
         let mut context = self.booking_context(found)?;
 
         match money {
@@ -452,6 +468,7 @@ impl State {
                 context.report_unresolved(principal, *booking, *attempt)
             }
             MoneyCommand::BeginOrder { booking, shares } => {
+                context.check_renewal_settled(principal, *booking, has_operation)?;
                 context.begin_order(principal, key, *booking, shares)
             }
             MoneyCommand::JoinOrder { booking, lead, attempt, amount } => {

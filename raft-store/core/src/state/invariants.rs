@@ -115,6 +115,10 @@ impl State {
         if !self.indexes.by_user.matches(whole) {
             found.push("the index of events by user disagrees with the bookings".to_owned());
         }
+        let unfinished = self.events.values().filter(|event| event.has_unfinished_money());
+        if !unfinished.map(|event| &event.id).eq(&self.indexes.unfinished_money) {
+            found.push("the index of unfinished money disagrees with the events".to_owned());
+        }
         let first = |event: &Event| Some((event.held_deadlines().next()?.at_ms, event.id));
         if *self.indexes.deadlines.earliest() != self.events.values().filter_map(first).collect() {
             found.push("the index of earliest deadlines disagrees with the events".to_owned());

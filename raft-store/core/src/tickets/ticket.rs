@@ -176,7 +176,12 @@ impl Context<'_> {
             .then(|| Valid { seq: booking.seq(), buyer: booking.user, ticket })
     }
 
-    fn check_transferable(&self, id: BookingId, place: u32, ticket: &Ticket) -> Result<(), Refusal> {
+    fn check_transferable(
+        &self,
+        id: BookingId,
+        place: u32,
+        ticket: &Ticket,
+    ) -> Result<(), Refusal> {
         self.check_unused(id, place, ticket)?;
         if let Some(visit) = self.event.doors.visit(id.locator().seq(), place) {
             // A visitor who has left can't give the rest of the day to somebody else.

@@ -13,6 +13,7 @@
 //! - `attributes`: descriptive data that no rule reads
 //! - `budgets`: daily counters of sellers
 //! - `collection`: expired sessions and links
+//! - `operations`: the table of changes that any server finishes
 //! - `risk`: fraud review of orders
 //! - `restored_codes`: the versions of tickets after a restore
 //! - `rows`: users on disk, behind a bounded cache
@@ -35,6 +36,7 @@ mod goldens;
 mod imports;
 mod mass_expiry;
 mod money;
+mod operations;
 mod plan_changes;
 mod promises;
 mod receipts;

@@ -54,6 +54,17 @@ impl Booking {
         }
     }
 
+    /// True if this is a further date of the same renewal under another lead, with the places that `hold` asks for.
+    fn precedes(&self, hold: &SeasonHold) -> bool {
+        let (Some(own), new) = (&self.ledger.season, &hold.date) else { return false };
+        let is_same_renewal =
+            own.is_renewal && new.is_renewal && own.season == new.season && self.user == hold.user;
+        let has_places =
+            self.seats == new.places.seats && own.places.standing == new.places.standing;
+        let has_other_lead = own.lead.is_some() && own.lead != new.lead;
+        self.state == BookingState::Held && is_same_renewal && has_places && has_other_lead
+    }
+
     /// Returns the seat of the season ticket that a place stands in for, if it is a substitute.
     pub(crate) fn substituted_seat(&self, number: u32) -> Option<Place> {
         let own = &self.ledger.season.as_ref()?.places.seats;
@@ -196,8 +207,15 @@ impl Event {
 
         let cart =
             Cart { desk: hold.desk, ticket_types: hold.prices.ticket_types(), ..request.clone() };
+        let predecessor = self.bookings.iter().rposition(|booking| booking.precedes(hold));
         let mut trial = self.clone();
-        trial.lend(&self.shared_seats(&cart.seats, &hold.shared), &hold.channel);
+        match predecessor {
+            Some(at) => {
+                trial.bookings[at].state = BookingState::Released;
+                trial.lend(&cart.seats, &hold.channel);
+            }
+            None => trial.lend(&self.shared_seats(&cart.seats, &hold.shared), &hold.channel),
+        }
 
         // A renewal always has the same key, so its refusal is not cached.
         let ticket_types = if date.is_renewal {
@@ -221,6 +239,9 @@ impl Event {
         booking.remove_fees();
         booking.terms.refund_policy = None;
 
+        if let Some(at) = predecessor {
+            self.bookings[at].state = BookingState::Released;
+        }
         self.bookings.push(booking);
         Ok(self.bookings.len() - 1)
     }

@@ -9,13 +9,6 @@ impl Booking {
         self.ledger.payouts.iter().any(|(number, _)| *number == refund)
     }
 
-    /// Returns the sum of the refunds that the provider owed and the desk has paid.
-    pub(crate) fn paid_out_for_provider(&self) -> u64 {
-        let numbers = self.ledger.payouts.iter().map(|(number, _)| *number);
-        let of_provider = numbers.filter(|number| !self.ledger.desk_refunds.contains(number));
-        of_provider.map(|number| self.refunds[number as usize].1).sum()
-    }
-
     pub(crate) fn settle_at_desk(
         &mut self,
         refund: u32,

@@ -157,7 +157,11 @@ impl Event {
             return Ok(());
         };
 
-        let types: Vec<u8> = wanted.iter().map(|&(_, no)| no).collect();
+        // A reservation keeps room for the tickets that its booking will gain.
+        let gains = self.reservations.iter().filter_map(|reserved| reserved.gain.as_ref());
+        let reserved = gains.flat_map(|gain| gain.types.iter().copied());
+
+        let types: Vec<u8> = wanted.iter().map(|&(_, no)| no).chain(reserved).collect();
         Room(&terms.capacities, &terms.used.tickets).check_fits(&types)?;
 
         // A standing area must also have room on each day on which the tickets are valid.

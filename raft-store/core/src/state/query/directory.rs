@@ -3,9 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use rowlock_proto::ids::{BookingId, OrganisationId, RequestKey, UserId};
+use rowlock_proto::ids::{BookingId, OperationId, OrganisationId, RequestKey, UserId};
 use rowlock_types::access::{Grant, UserKind};
 use rowlock_types::email_queue::EmailQueue;
+use rowlock_types::operations::{OperationFilter, OperationList};
 use rowlock_types::rows::EmailHash;
 use rowlock_types::shifts::Till;
 use rowlock_types::{AccountView, ConsumerView, OrganisationView, Refusal, User, UserListView};
@@ -67,6 +68,22 @@ impl State {
     /// Returns the size of the queue of emails, and at most `limit` of those that are due at `now_ms`.
     pub fn email_queue(&self, now_ms: u64, limit: usize) -> EmailQueue {
         self.directory.emails.view(now_ms, limit)
+    }
+
+    /// Returns a list of the operation with this id, or an empty one.
+    pub fn operation(&self, id: OperationId) -> OperationList {
+        let operations = Vec::from_iter(self.directory.operations.get(id).cloned());
+        OperationList { operations, more: false }
+    }
+
+    /// Returns a page of operations, without their goals and states.
+    pub fn operations(
+        &self,
+        filter: &OperationFilter,
+        after: Option<OperationId>,
+        limit: usize,
+    ) -> OperationList {
+        self.directory.operations.list(filter, after, limit)
     }
 
     /// Returns the numbers of one booking's receipts, by their positions.

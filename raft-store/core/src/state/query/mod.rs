@@ -5,6 +5,7 @@ pub(crate) mod directory;
 pub(crate) mod imports;
 mod purchases;
 pub(crate) mod terms;
+pub(crate) mod unfinished_money;
 pub(crate) mod waiting_room;
 pub(crate) mod waitlist;
 

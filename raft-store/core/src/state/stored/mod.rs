@@ -191,6 +191,7 @@ impl State {
 
         context.rebuild_lifecycle();
         context.index_grace_period();
+        context.index_unfinished_money();
 
         context.event.rebuild_waiting_room()?;
         if context.event.waiting_room.as_deref().is_some_and(|queue| queue.phase != Phase::Closed) {

@@ -17,11 +17,13 @@ use rowlock_types::money::{
     LostRefund, Paper, RefundReport, ReturnOrder,
 };
 use rowlock_types::moves::{Handover, MovePlan};
+use rowlock_types::operations::{Operation, OperationCommand, Standing};
 use rowlock_types::organisations::{Invite, Legal, Membership};
 use rowlock_types::purchases::{
     ChangeAction, ChangeTarget, NewCard, PendingChange, PurchaseCommand,
 };
 use rowlock_types::requests::{RequestId, StepOrigin};
+use rowlock_types::reservations::{Reservation, WantedPlaces};
 use rowlock_types::risk::{Reason, RiskCommand, RiskLimits};
 use rowlock_types::shifts::{Opening, Till};
 use rowlock_types::terms::{
@@ -120,6 +122,18 @@ fn kinds(f: Fill) -> Named<CommandKind> {
         HoldForSeason { event: f.at(1), hold: season_hold(f) },
         LinkSeason { booking: f.at(1), parts: vec![f.at(2)], cards: vec![[3; 16]] },
         AmendSeasonHold { booking: f.at(1), amendment: season_amendment(f) },
+        ReservePlaces {
+            booking: f.at(1),
+            reservation: Reservation { id: 2, begun_ms: f.at(3) },
+            wanted: Box::new(WantedPlaces {
+                give: f.at(4),
+                seats: f.at(5),
+                standing: f.at(6),
+                types: vec![f.at(7)],
+                shared_channels: vec![f.at(8)],
+            }),
+        },
+        EndReservation { booking: f.at(1), reservation: Reservation { id: 2, begun_ms: f.at(3) } },
         RefundPlaces { booking: f.at(1), refund: Box::new(refund(seats)) } for seats in seats(f),
         SettleRefund { booking: f.at(1), refund: f.at(2), reference: f.at(3) },
         TransferTicket { booking: f.at(1), place: f.at(2), version: f.at(3), to: f.at(4) },
@@ -154,6 +168,7 @@ fn kinds(f: Fill) -> Named<CommandKind> {
         Money(command) for command in money(f),
         Consumer(command) for command in consumer(f),
         Email(command) for command in email_queue(f),
+        Operation(command) for command in operations(f),
         Waitlist(command) for command in waitlist(f),
         Terms(command) for command in terms(f),
         UserList(command) for command in user_list(f),
@@ -324,6 +339,7 @@ fn door(f: Fill) -> Named<DoorCommand> {
         Void { booking: f.at(1), place: f.at(2), reason: f.at(3) },
         Merge { event: f.at(1), scans: f.list([scan(10), scan(20)]) },
         CheckOut { booking: f.at(1), place: f.at(2), seen_ms: f.at(3) },
+        Undo { booking: f.at(1), place: f.at(2), scan: f.at(3) },
     }
 }
 
@@ -433,6 +449,42 @@ fn email_queue(f: Fill) -> Named<EmailCommand> {
         },
         Remove { recipient: f.at(1), id: f.at(2), expected: f.at(3) },
         Erase { recipient: f.at(1) },
+    }
+}
+
+fn operations(f: Fill) -> Named<OperationCommand> {
+    let standing = Standing {
+        token: f.at(1),
+        holder: f.at(2),
+        due_ms: f.at(3),
+        progressed_ms: f.at(4),
+        done: f.at(5),
+        total: f.at(6),
+        failure: f.at(7),
+        is_finished: f.at(8),
+        is_refused: false,
+        state: f.at(9),
+    };
+    let id = rowlock_proto::OperationId::from_bytes(f.at(10));
+    let operation = Operation {
+        id,
+        subject: u128::from_be_bytes(f.at(11)),
+        key: f.at(12),
+        nonce: u128::from_be_bytes(f.at(13)),
+        kind: f.at(14),
+        is_exclusive: f.at(15),
+        by: f.at(16),
+        organisation: f.some(f.at(17)),
+        language: f.at(18),
+        fingerprint: f.at(19),
+        begun_ms: f.at(20),
+        finished_ms: f.at(21),
+        goal: f.at(22),
+        standing: standing.clone(),
+    };
+    variants! { OperationCommand:
+        Begin { operation: Box::new(operation) },
+        Save { id, expected: f.at(11), standing: Box::new(standing) },
     }
 }
 

@@ -35,6 +35,7 @@ pub(super) fn format_access(view: BookingView) -> String {
         .replacements
         .iter()
         .map(|it| format!(", {}/{} {:?}", it.place, it.version, it.cause));
-    let inside = access.entry_codes.iter().map(|it| format!(", {}/{} is inside", it.place, it.version));
+    let inside =
+        access.entry_codes.iter().map(|it| format!(", {}/{} is inside", it.place, it.version));
     format!("link {}{}", access.link_version, codes.chain(inside).collect::<String>())
 }

@@ -44,6 +44,7 @@ mod moves;
 mod organisations;
 mod purchases;
 mod renewals;
+mod reservations;
 mod terms;
 mod user_lists;
 mod waiting_room;
@@ -493,6 +494,10 @@ impl Script {
                 let (by, command) = (self.user(by), self.purchase_command(words));
                 self.apply(by, key, command);
             }
+            [by, "reservation", words @ ..] => {
+                let (by, command) = (self.user(by), self.reservation_command(words));
+                self.apply(by, key, command);
+            }
             [by, "renewal", words @ ..] => {
                 let (by, command) = (self.user(by), self.renewal_command(words));
                 self.apply(by, key, command);
@@ -597,6 +602,11 @@ fn booking_command(verb: &str, booking: BookingId, rest: &[&str]) -> CommandKind
             CommandKind::Door(DoorCommand::CheckOut { booking, place, seen_ms })
         }
         ("unscans", [place]) => CommandKind::UnredeemTicket { booking, place: small(place) },
+        ("unscans", [place, scan]) => {
+            let scan =
+                rowlock_proto::ids::RequestKey(hash64(format!("key={scan}").as_bytes()).into());
+            CommandKind::Door(DoorCommand::Undo { booking, place: small(place), scan })
+        }
         ("pays", [amount]) => CommandKind::BeginPayment { booking, amount: number(amount) },
         ("attaches", [at, intent]) => {
             let intent = (*intent).to_owned();

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use openraft::EntryPayload as Payload;
 use openraft::RaftSnapshotBuilder;
 use openraft::storage::RaftStateMachine;
-use rowlock_core::{ARCHIVE_AFTER_MS, State};
+use rowlock_core::{ARCHIVE_AFTER_MS, MoneyFilter, State};
 use rowlock_proto::ids::EventId;
 use rowlock_raft_store::engine::memory::MemEngine;
 use rowlock_raft_store::failpoint::{self, Point};
@@ -321,5 +321,55 @@ fn p4_an_event_in_the_archive_is_read_back_when_it_is_asked_for() {
         live(&mut again, &cancel).await;
         let seen = again.state.read(|state| state.event(EVENT)).unwrap().unwrap();
         assert_eq!((seen.state, seen.life.archived_ms), (EventState::Cancelled, 0));
+    });
+}
+
+#[test]
+fn p6_unfinished_money_is_found_after_a_restart_and_without_loading_a_cold_event() {
+    /// Restarts the replica, and returns whether the event has open attempts, and whether it owes refunds.
+    fn after_restart(replica: Replica, engine: &MemEngine) -> (Replica, [bool; 2]) {
+        replica.state.flush().unwrap();
+        drop(replica);
+
+        let replica = forgetful(engine);
+        let loads = replica.state.residency().loads;
+        let is_listed = |open_attempts: bool| {
+            let owed_refunds = !open_attempts;
+            let filter = MoneyFilter { open_attempts, owed_refunds, organisation: None };
+            let page = replica.state.read(|it| it.events_with_unfinished_money(filter, None, 10));
+            !page.unwrap().0.is_empty()
+        };
+
+        let found = [true, false].map(is_listed);
+        assert_eq!(replica.state.residency().loads, loads);
+        (replica, found)
+    }
+
+    run(async {
+        let engine = MemEngine::new();
+        let mut replica = forgetful(&engine);
+        for (entry, _) in entries() {
+            live(&mut replica, &entry).await;
+        }
+        live(&mut replica, &later(STORY + 4, 61_000, vec![hold(902)])).await;
+        let bookings = replica.state.read(|state| state.bookings_of(EVENT, 0, 1_000));
+        let held = bookings.unwrap().unwrap().0.pop().unwrap();
+        let (booking, amount) = (held.booking, held.total);
+
+        let begin = system(CommandKind::BeginPayment { booking, amount });
+        live(&mut replica, &later(STORY + 5, 61_100, vec![begin])).await;
+        let (mut replica, found) = after_restart(replica, &engine);
+        assert_eq!(found, [true, false]);
+
+        let (attempt, intent) = (1, "pi_1".to_owned());
+        let sell_and_cancel = vec![
+            system(CommandKind::AttachIntent { booking, attempt, intent: intent.clone() }),
+            system(CommandKind::ConfirmPayment { booking, attempt, intent }),
+            system(CommandKind::CancelEvent { event: EVENT }),
+            system(CommandKind::Life(LifeCommand::Tend { max: 1_000 })),
+        ];
+        live(&mut replica, &later(STORY + 6, 61_200, sell_and_cancel)).await;
+        let (replica, found) = after_restart(replica, &engine);
+        assert_eq!((found, replica.state.residency().cold_events), ([false, true], 1));
     });
 }

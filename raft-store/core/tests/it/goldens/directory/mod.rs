@@ -6,6 +6,7 @@ pub(super) mod cluster;
 pub(super) mod consumers;
 mod email_queue;
 pub(super) mod languages;
+mod operations;
 pub(super) mod organisations;
 pub(super) mod sms;
 pub(super) mod user_lists;

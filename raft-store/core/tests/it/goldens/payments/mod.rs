@@ -11,5 +11,6 @@ pub(super) mod purchases;
 pub(super) mod receipts;
 pub(super) mod refund_reports;
 pub(super) mod renewals;
+mod reservations;
 pub(super) mod returns;
 pub(super) mod seasons;

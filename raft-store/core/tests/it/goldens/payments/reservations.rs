@@ -16,7 +16,11 @@ const EVENT: EventId = EventId(7);
 fn steps(booking: BookingId, begun_ms: u64) -> [CommandKind; 2] {
     let wanted = Box::new(WantedPlaces { seats: vec![2], ..WantedPlaces::default() });
     [
-        CommandKind::ReservePlaces { booking, reservation: Reservation { id: 1, begun_ms }, wanted },
+        CommandKind::ReservePlaces {
+            booking,
+            reservation: Reservation { id: 1, begun_ms },
+            wanted,
+        },
         CommandKind::EndReservation { booking, reservation: Reservation { id: 2, begun_ms } },
     ]
 }
@@ -37,7 +41,8 @@ fn world() -> World {
 
 #[test]
 fn reservations_match_their_golden_bytes() {
-    let (commands, changes) = (|| numbered_commands(steps(BookingId(1), 3)), || numbered_changes([]));
+    let (commands, changes) =
+        (|| numbered_commands(steps(BookingId(1), 3)), || numbered_changes([]));
     let kinds = &[0, 1, 4, 5, 6, 8, 15, 35, 36, 123];
     let golden = Golden { file: "v5-reservations.txt", commands, changes, world, kinds };
     check_written(&golden);
