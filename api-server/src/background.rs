@@ -53,7 +53,7 @@ pub async fn start(
     tokio::spawn(lost_sales::run(app.clone(), background.clone()));
     tokio::spawn(after_restore::run(app.clone(), repair::check_for_search, background.clone()));
     tokio::spawn(repair::run(app.clone(), background.clone()));
-    tokio::spawn(api_app::orders::pending_changes::run(&app, &background));
+    tokio::spawn(api_app::operations::run(&app, &background));
     tokio::spawn(api_app::orders::renewals::upkeep::run(&app, &background));
 
     let mut lists = user_lists::start(&app, &background);

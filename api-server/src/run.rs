@@ -188,7 +188,6 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         None => Index::in_memory(identity)?,
     };
     let app = App::new(client, provider, index, tokens, tickets, options);
-    app.email_queue.resume().await.context("open the queue of emails in --data")?;
 
     let background = stop.child_token();
     let listen = listener.local_addr().context("get the listening address")?;
@@ -252,11 +251,6 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         tracing::warn!("not all webhook calls are recorded; they may be repeated");
     }
 
-    let emails = app.email_queue.hand_over(&app.inventory);
-    if tokio::time::timeout(YIELD_TIME_MAX, emails).await.is_err() {
-        tracing::warn!("handing emails over to the cluster timed out");
-    }
-
     let open_emails = app.email_queue.until_finished();
     if tokio::time::timeout_at(deadline, open_emails).await.is_err() {
         tracing::warn!("the mail server has not confirmed all emails; they may be sent twice");
@@ -269,15 +263,6 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     }
     if let Some(traces) = &app.traces {
         traces.stop(TRACES_TIME_MAX).await;
-    }
-    let emails = app.email_queue.unshared();
-    if emails > 0 && config.data.is_some() {
-        tracing::warn!(
-            emails,
-            "the cluster has not taken queued emails; start a server with this --data to send them"
-        );
-    } else if emails > 0 {
-        tracing::warn!(emails, "discarding queued emails; set --data to keep them across restarts");
     }
     anyhow::ensure!(
         !has_lost_index,

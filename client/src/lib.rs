@@ -99,13 +99,15 @@ pub use self::transport::retry;
 // Only Rowlock's own programs use the rest.
 #[doc(hidden)]
 pub use {
-    self::directory::{accounts, budgets, email_queue, organisations, people, shifts, webhooks},
+    self::directory::{
+        accounts, budgets, email_queue, operations, organisations, people, shifts, webhooks,
+    },
     self::feed::{audit, consume, consumers, messages, restores, user_lists},
     self::inventory::{blocked, shared_attributes},
     self::model::load_test,
     self::sales::{
-        buyers, combined, exchange, ledger, money, moves, purchases, refunds, returns, risk,
-        seasons, seat_history, waitlist,
+        buyers, chargebacks, combined, exchange, ledger, money, moves, purchases, refunds,
+        reservations, returns, risk, seasons, seat_history, waitlist,
     },
     self::transport::feed_message::SharedBatch,
     rowlock_zones as zones,

@@ -19,6 +19,8 @@ tests:
       - { series: 'refunds_owed{cluster="staging", instance="a"}', values: "0x20" }
       - { series: 'payments_unresolved_age_seconds{cluster="shop", instance="a"}', values: "2000x20" }
       - { series: 'payments_unresolved_age_seconds{cluster="staging", instance="a"}', values: "0x20" }
+      - { series: 'rowlock_operations_overdue{cluster="shop", instance="a", kind="send-message"}', values: "1x20" }
+      - { series: 'rowlock_operations_overdue{cluster="staging", instance="a", kind="send-message"}', values: "0x20" }
       - { series: 'rowlock_lost_sales{cluster="shop", instance="a"}', values: "1x20" }
       - { series: 'rowlock_lost_sales{cluster="staging", instance="a"}', values: "0x20" }
       - { series: 'rowlock_restore_pending{cluster="shop", instance="a"}', values: "1x20" }
@@ -33,6 +35,7 @@ tests:
           - { labels: '{alertname="PaymentGatewayDown", cluster="shop"}', value: 1 }
           - { labels: '{alertname="RefundsOwed", cluster="shop"}', value: 1 }
           - { labels: '{alertname="PaymentsUnresolved", cluster="shop"}', value: 1 }
+          - { labels: '{alertname="OperationOverdue", cluster="shop"}', value: 1 }
           - { labels: '{alertname="LostSales", cluster="shop"}', value: 1 }
           - { labels: '{alertname="RestoreNotReconciled", cluster="shop"}', value: 1 }
           - { labels: '{alertname="RefundFailed", cluster="shop"}', value: 1 }

@@ -436,6 +436,22 @@ tests:
               summary: "A payment at a shop's own provider has kept its seats for 20 minutes"
               runbook: docs/operate/api-servers.md#stuck-payments-and-refunds
 
+  - name: an operation outlasts a short outage, and another stays stuck
+    interval: 1m
+    input_series:
+      - series: 'rowlock_operations_overdue{instance="a", kind="send-message"}'
+        values: "0 1 1 0x6 1x20"
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: OperationOverdue
+      - eval_time: 25m
+        alertname: OperationOverdue
+        exp_alerts:
+          - exp_labels: { severity: warning, kind: send-message }
+            exp_annotations:
+              summary: "A change of the kind send-message is half done, and makes no progress"
+              runbook: docs/operate/api-servers.md#overdue-operations
+
   - name: one API server is down and another is not ready, while a third sells
     interval: 1m
     input_series:

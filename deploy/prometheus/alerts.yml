@@ -481,6 +481,17 @@ groups:
           summary: "{{ with $labels.cluster }}{{ . }}: {{ end }}A payment at a shop's own provider has kept its seats for 20 minutes"
           runbook: docs/operate/api-servers.md#stuck-payments-and-refunds
 
+      # An operation counts as overdue after two minutes without progress.
+      - alert: OperationOverdue
+        expr: |
+          max by (cluster, kind) (rowlock_operations_overdue) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ with $labels.cluster }}{{ . }}: {{ end }}A change of the kind {{ $labels.kind }} is half done, and makes no progress"
+          runbook: docs/operate/api-servers.md#overdue-operations
+
       - alert: LostSales
         expr: |
           max by (cluster) (rowlock_lost_sales) > 0
@@ -488,7 +499,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ with $labels.cluster }}{{ . }}: {{ end }}{{ $value }} charges are for bookings that are lost"
+          summary: "{{ with $labels.cluster }}{{ . }}: {{ end }}{{ $value }} charges, refunds or disputes fit no booking"
           runbook: docs/operate/backups.md#lost-sales
 
       - alert: RestoreNotReconciled

@@ -6,12 +6,13 @@
 //! - Only [`access`] decides whether a caller may act for an organiser.
 //! - Only `purchase` sends the commands that change access or money, apart from the protocols of payments and moves.
 //! - A use case takes an [`app::Call`], whose [`request`] gives the keys of its commands.
+//! - A change of several records is one of the [`operations`], which any server finishes.
 //! - Background loops are started through [`app::supervisor`], which restarts them after a panic.
 //! - Imports point down, and a part of the state never takes `App`:
 //!
 //! ```text
 //!   events, terms, tickets, money, doors, orders, waiting, accounts …   use cases and loops, by subject
-//!   access, brand, auth                                                 what most subjects need
+//!   access, brand, auth, operations                                     what most subjects need
 //!   app                                                                 the state
 //!   caches, broadcasters, delivery, limits, telemetry, tokens …         its parts
 //! ```
@@ -40,6 +41,8 @@ pub mod layout;
 pub mod limits;
 pub mod money;
 pub mod notify;
+mod operation_kinds;
+pub mod operations;
 pub mod orders;
 pub mod organisations;
 pub mod pictures;

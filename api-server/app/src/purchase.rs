@@ -32,13 +32,6 @@ pub(crate) struct Applied {
 }
 
 impl Applied {
-    /// Returns a booking as the change has left it, if all of its commands were sent.
-    pub(crate) fn booking(&self, id: BookingId) -> Option<&Answered<Booking>> {
-        let has_failed = self.failure.as_ref().is_some_and(|(failed, _)| *failed == id);
-        let mut bookings = self.outcomes.iter().map(|outcome| &outcome.booking);
-        bookings.rfind(|booking| booking.value.id == id && !has_failed)
-    }
-
     /// Returns the failure. It does not claim that nothing happened if a command has succeeded.
     pub(crate) fn check(&self) -> Result<(), Problem> {
         let Some((_, error)) = &self.failure else { return Ok(()) };
@@ -103,9 +96,6 @@ async fn send(
             client.reverse_chargeback(id, &reference, by, key).await
         }
         Command::ShiftChargeback(shift) => client.shift_chargeback(id, shift, by, key).await,
-        Command::Begin { seen, change } => {
-            client.begin_change(id, seen, *change, by, key).await.map(as_booking)
-        }
         Command::Follow(part) => client.follow_change(id, part, by, key).await.map(as_booking),
         Command::Finish { epoch } => client.finish_change(id, epoch, by, key).await.map(as_booking),
 

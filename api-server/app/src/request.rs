@@ -120,6 +120,11 @@ impl Request {
         )
     }
 
+    /// Returns the identity of an operation's steps, which is the same whoever runs them.
+    pub(crate) fn of_operation(nonce: u128) -> Self {
+        Self::from_router("", "operation".to_owned(), Some(nonce.to_string()))
+    }
+
     /// Returns this request for a caller whom only its body names, such as a guest.
     #[must_use]
     pub fn for_subject(&self, subject: &str) -> Self {

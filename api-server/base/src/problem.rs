@@ -175,7 +175,7 @@ impl Problem {
             ErrorCode::ChargebackTooMuch => {
                 let (left, currency) = (decimal(limit, &booking.currency), &booking.currency);
                 let what = format!(
-                    "only {left} {currency} of the payment is neither refunded nor charged back; record at most that"
+                    "only {left} {currency} of the payment can still be charged back; record at most that"
                 );
                 Self::new(code, what).with("disputable", json!(Amount::new(limit, currency)))
             }

@@ -41,6 +41,10 @@ statuses! {
         Refunded = "REFUNDED",
     }
     BookingRole { Buyer = "BUYER", Holder = "HOLDER" }
+    OperationStatus {
+        Running = "RUNNING", Waiting = "WAITING", Overdue = "OVERDUE", Finished = "FINISHED",
+        Refused = "REFUSED",
+    }
     TicketStatus {
         Valid = "VALID", Redeemed = "REDEEMED", Void = "VOID", Transferred = "TRANSFERRED",
         UnderReview = "UNDER_REVIEW",

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::provider::{
-    Activity, Answer, CardForm, Changes, Charge, Dispute, Error, FraudSignals, Intent, NewIntent, NewRefund,
-    Provider, ProviderWebhook, RefundSummary, WebhookError,
+    Activity, Answer, CardForm, Changes, Charge, Dispute, Error, FraudSignals, Intent, NewIntent,
+    NewRefund, Provider, ProviderWebhook, RefundSummary, WebhookError,
 };
 use crate::saga::METHOD_UNKNOWN;
 use crate::traffic::Traffic;

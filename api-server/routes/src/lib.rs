@@ -9,6 +9,7 @@ pub mod events;
 mod fuzz;
 pub mod money;
 pub mod openapi;
+mod operations;
 pub mod orders;
 pub mod organisations;
 mod paging;

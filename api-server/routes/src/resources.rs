@@ -29,6 +29,7 @@ pub(crate) const RESOURCES: &[Resource] = &[
     crate::events::messages::RESOURCE,
     crate::orders::moves::RESOURCE,
     crate::tickets::new_codes::RESOURCE,
+    crate::operations::RESOURCE,
     crate::orders::imports::RESOURCE,
     crate::orders::guests::RESOURCE,
     crate::organisations::keys::RESOURCE,

@@ -190,11 +190,6 @@ impl LiveCounts {
         entry.counts.allocated.is_none()
     }
 
-    /// Returns the events that have held places.
-    pub(crate) fn events_with_holds(&self) -> Vec<EventId> {
-        self.entries.iter().filter(|entry| entry.counts.held > 0).map(|entry| entry.id).collect()
-    }
-
     /// Returns the events whose seats changed last, each with the number of places left.
     pub(crate) fn hot_events(&self) -> Vec<(EventId, u32)> {
         let touched = self.entries.iter().filter(|entry| entry.touched > 0);

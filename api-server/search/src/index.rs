@@ -442,11 +442,6 @@ impl Index {
         dates
     }
 
-    /// Returns the events that have held places. Right after a start, the counts are those that were stored on disk.
-    pub fn events_with_holds(&self) -> Vec<EventId> {
-        self.live().events_with_holds()
-    }
-
     /// Commits all queued changes, and makes them visible to searches. It blocks, so don't call it on a thread that
     /// serves requests. After an error, the changes stay queued for the next call.
     pub fn commit(&self) -> tantivy::Result<()> {

@@ -193,8 +193,8 @@ pub struct Config {
     /// Address of PayPal's API.
     #[arg(long, env = "ROWLOCK_API_PAYPAL_URL", default_value = PAYPAL_URL)]
     pub paypal_url: String,
-    /// Directory for the search index, and for queued emails while the cluster does not take them; a separate one for
-    /// each server. Without it both are in memory: a restart reads all events again, and loses those emails.
+    /// Directory for the search index; a separate one for each server. Without it the index is in memory, and a restart
+    /// reads all events again. Queued emails that an earlier release left here are moved to the cluster.
     #[arg(long, env = "ROWLOCK_API_DATA")]
     pub data: Option<PathBuf>,
     /// Limit each user, and each address that is not signed in, to 100 requests a minute, own shops to more, and sign-ins

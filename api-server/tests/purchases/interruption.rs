@@ -59,8 +59,8 @@ impl Interruption {
             let repeated = server.send(request).await;
 
             // An erasure ends the link that asked for it, so its repeat can come too late to be let in.
-            let has_ended_own_link =
-                request.route == "DELETE /bookings/{}/buyer" && repeated.status == StatusCode::UNAUTHORIZED;
+            let has_ended_own_link = request.route == "DELETE /bookings/{}/buyer"
+                && repeated.status == StatusCode::UNAUTHORIZED;
             if !has_ended_own_link {
                 return repeated;
             }

@@ -6,9 +6,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use api_app::app::{App, Options};
-use api_app::{indexer, operations};
 use api_app::notify::{self, Notifier};
 use api_app::tokens::{Role, Tokens};
+use api_app::{indexer, operations};
 use api_base::email::{Email, Failure, Mailer};
 use api_documents::tickets::Signer;
 use api_payments::sandbox::Sandbox;

@@ -6,12 +6,13 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use api_app::app::{App, Options};
+use api_app::delivery::email_budget::EmailLimits;
 use api_app::delivery::webhook_sender::Sender;
 use api_app::indexer;
 use api_app::money::payment::reconcile::{Reconciler, run_round_ahead};
 use api_app::notify::{Notifier, Transport};
 use api_app::tokens::{Role, Tokens};
-use api_base::email::Spool;
+use api_base::email::{Mailer, Spool};
 use api_base::outbound::Outbound;
 use api_documents::tickets::Signer;
 use api_payments::provider::Provider;
@@ -36,6 +37,7 @@ use tower::ServiceExt;
 
 use crate::cluster::Cluster;
 use crate::psp::Psp;
+use crate::support::recovery::Switch;
 
 pub(crate) const TOKEN_SEED: [u8; 32] = [1; 32];
 pub(crate) const TICKET_SEED: [u8; 32] = [2; 32];
@@ -51,8 +53,12 @@ pub(crate) struct Server {
     pub(crate) cluster: Cluster,
     pub(crate) app: App,
     pub(crate) reconciler: Reconciler,
+    pub(super) switch: Arc<Switch>,
+    /// The app's mailer without the switch.
+    mailer: Arc<dyn Mailer>,
     /// Built for the first request: that takes longer than the rest of a server, and many servers get none.
     router: OnceLock<Router>,
+    email_limits: EmailLimits,
     tokens: Tokens,
     dir: tempfile::TempDir,
     stop: CancellationToken,
@@ -140,6 +146,17 @@ impl Server {
         Self::over(self.cluster.clone(), Arc::clone(&self.app.provider))
     }
 
+    /// Like [`Self::sibling`], but it also has this server's mailer.
+    pub(super) fn successor(&self) -> Self {
+        let identity = Identity { shards: self.cluster.shard_count(), ..IDENTITY };
+        let (index, dir) = (Index::in_memory(identity).unwrap(), tempfile::tempdir().unwrap());
+        let provider = Arc::clone(&self.app.provider);
+        Self::assemble(self.cluster.clone(), index, provider, dir, |options| {
+            options.mailer = Arc::clone(&self.mailer);
+            options.email_limits = self.email_limits;
+        })
+    }
+
     /// A server that pays through a fake Stripe. With `apart`, it authorises and captures in two steps.
     pub(crate) async fn with_stripe(apart: bool) -> (Psp, Self) {
         let psp = Psp::start().await.unwrap();
@@ -192,7 +209,8 @@ impl Server {
     pub(crate) fn resumed(cluster: Cluster, ledger: &str) -> Self {
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join(LEDGER), ledger).unwrap();
-        Self::beside(dir, cluster, Index::in_memory(IDENTITY).unwrap(), |_| {})
+        let identity = Identity { shards: cluster.shard_count(), ..IDENTITY };
+        Self::beside(dir, cluster, Index::in_memory(identity).unwrap(), |_| {})
     }
 
     fn build(cluster: Cluster, index: Index, change: impl FnOnce(&mut Options)) -> Self {
@@ -230,9 +248,14 @@ impl Server {
             ..Options::default()
         };
         change(&mut options);
+
+        let (mailer, email_limits) = (Arc::clone(&options.mailer), options.email_limits);
+        let switch = Arc::new(Switch::default());
+        options.mailer = switch.guard(Arc::clone(&mailer));
+
         let key = SigningKey::from_bytes(&TOKEN_SEED);
         let app = App::new(
-            cluster.server_client(),
+            cluster.switched_client(Arc::clone(&switch)),
             provider,
             index,
             Tokens::new(&key),
@@ -255,6 +278,9 @@ impl Server {
             cluster,
             app,
             reconciler,
+            switch,
+            mailer,
+            email_limits,
             dir,
             stop,
             committer: Some(committer),

@@ -125,6 +125,7 @@ impl RouteCase {
             .replace("{seatId}", &world.seats[0])
             .replace("{channel}", "Fans")
             .replace("{identityId}", "1")
+            .replace("{operationId}", "opn-10g7c2v4m1q8x5k3n9t6r0bwzd")
             .replace("{keyId}", if is_of_user { &world.user_key } else { &world.organisation_key })
             .replace("{organisationId}", &world.organisation)
             .replace("{userId}", if is_of_user { "alice" } else { "ida" })
@@ -299,6 +300,9 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
             none,
         ),
         case(GET, "/organisations/{organisationId}/events", Member, &[200], none),
+        case(GET, "/organisations/{organisationId}/operations", Member, &[200], none),
+        case(GET, "/operations", SignedIn, &[200], none),
+        case(GET, "/operations/{operationId}", SignedIn, &[404], none),
         case(
             PUT,
             "/organisations/{organisationId}/api-key-policy",

@@ -80,6 +80,11 @@ impl<'a> Season<'a> {
         Self::of(server, dates(server, &server.venue().await, 3).await, kept).await
     }
 
+    /// Returns the same season at another server, or in a copy of its cluster.
+    pub(crate) fn on<'b>(&self, server: &'b Server) -> Season<'b> {
+        Season { server, id: self.id.clone(), events: self.events.clone() }
+    }
+
     pub(crate) async fn free(&self) -> Reply {
         http!(self.server, anyone GET ("/seasons/{}/seats", self.id) => 200)
     }

@@ -15,6 +15,7 @@ mod checkout_page;
 mod combined_pages;
 mod desk;
 mod desk_money_pages;
+mod desk_operations;
 mod desk_pages;
 mod door_page;
 mod embed;

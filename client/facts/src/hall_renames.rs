@@ -1,6 +1,6 @@
 //! Decides which renames a change of a hall's plan can carry out.
 //!
-//! A change stores no progress, so a date that has the seats and labels of the edited plan counts as changed. If the hall
+//! A date that has the seats and labels of the edited plan counts as changed, since staff may have changed it. If the hall
 //! itself has them, as when two labels are swapped, a date that awaits the renames looks like one that has got them. Such
 //! renames are refused: a repeat of the request would apply them twice.
 

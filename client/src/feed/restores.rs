@@ -3,7 +3,7 @@
 use std::fmt;
 
 use rowlock_proto::backup::{REVISIONS_SKIPPED, restores};
-pub use rowlock_proto::lost_sales::{LostSale, LostSaleState};
+pub use rowlock_proto::lost_sales::{LostSale, LostSaleState, MoneyKind};
 use rowlock_proto::lost_sales::{PER_PAGE, page_name};
 use rowlock_proto::v1::money_command::Kind as Deed;
 use rowlock_proto::v1::query::Kind as Query;
@@ -116,8 +116,8 @@ impl Client {
         .await
     }
 
-    /// Returns the charges whose booking a restore lost, from the entry with the number `from` on. API servers list
-    /// those of their own providers.
+    /// Returns the list of money that no booking takes, from the entry with the number `from` on. API servers list that
+    /// of their own providers.
     pub async fn lost_sales(&self, from: u32) -> Result<Vec<LostSale>, Error> {
         let mut sales = Vec::new();
         for page in from / PER_PAGE.. {

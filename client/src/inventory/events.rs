@@ -65,7 +65,7 @@ impl Client {
         limit: u32,
     ) -> Result<Answered<Page<Event>>, Error> {
         let after = after.into_wire();
-        let kind = Query::ListEvents(v1::ListEvents { after, limit });
+        let kind = Query::ListEvents(v1::ListEvents { after, limit, unfinished_money: None });
         let page = case!(Found::Events(list) => (list.events, list.more));
         self.read(self.slot_of(shard)?, kind, page).await
     }

@@ -39,6 +39,15 @@ impl Client {
             Kind::CheckOutTicket(v1::CheckOutTicket { booking: booking_id, place, seen_ms })
         } => booking;
 
+        /// Like [`Client::unredeem_ticket`], but refused as `ticket-redeemed` unless the scan with the key `scan` has made
+        /// the admission.
+        ///
+        /// Rights: the cluster checks none; the caller must.
+        #[doc(hidden)]
+        pub async fn undo_admission(id: BookingId, place: u32, scan: RequestKey) -> Booking {
+            Kind::UndoAdmission(v1::UndoAdmission { booking: id.into_wire(), place, scan: scan.into_wire() })
+        } => booking;
+
         /// Takes in scans that a door made without a network, at most 1000. The outcomes are in the order of the scans.
         ///
         /// Rights: the cluster checks none; the caller must.

@@ -1,7 +1,7 @@
 //! Details of a sold booking's money: cash rounding, refunds of an amount, tenders of refunds, and the value of its
 //! places.
 
-use rowlock_proto::{BookingId, UserId};
+use rowlock_proto::{BookingId, RequestKey, UserId};
 use rowlock_types::ledger::RefundDetail;
 use rowlock_types::money::combined::CombinedOrder;
 use rowlock_types::money::seasons::SeasonDate;
@@ -44,6 +44,12 @@ pub struct Ledger {
     pub chargeback_shifts: Vec<ChargebackShift>,
     /// The failed and pending attempts to pay refunds, oldest first. The refund of a late payment has them too.
     pub refund_reports: Vec<RefundReport>,
+    /// The key of the command that decided each refund. Nodes of 0.3.0 send none.
+    pub refund_keys: Vec<RequestKey>,
+    /// The key of each exchange, oldest first. Nodes of 0.3.0 send none.
+    pub exchange_keys: Vec<RequestKey>,
+    /// True if the text of the booking's direct sale only reads like that of a move.
+    pub is_no_move: bool,
 }
 
 /// A refund that was paid at the desk with a named tender.

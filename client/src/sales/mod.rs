@@ -4,6 +4,7 @@
 
 mod bookings;
 pub mod buyers;
+pub mod chargebacks;
 pub mod combined;
 pub mod doors;
 pub mod exchange;
@@ -14,6 +15,7 @@ pub mod imports;
 pub mod ledger;
 pub mod money;
 pub mod moves;
+mod operation_subjects;
 pub(crate) mod places;
 #[cfg(feature = "plan")]
 pub mod plan_changes;
@@ -22,6 +24,7 @@ mod plan_refusals;
 pub mod purchases;
 pub mod queue;
 pub mod refunds;
+pub mod reservations;
 pub mod returns;
 pub mod risk;
 pub mod seasons;

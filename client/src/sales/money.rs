@@ -6,7 +6,7 @@ use rowlock_proto::v1::money_command::Kind as Deed;
 use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::v1::terms_command::Kind as Ask;
-use rowlock_proto::{BookingId, EventId, RequestKey, UserId, v1};
+use rowlock_proto::{BookingId, EventId, OrganisationId, RequestKey, ShardId, UserId, v1};
 pub use rowlock_types::money::{ChargebackOrder, DirectSale, Paper, Tender};
 
 use crate::inventory::terms::terms_command;
@@ -14,11 +14,22 @@ use crate::model::error::Error;
 use crate::model::key;
 use crate::model::principal::{CLUSTER, Principal};
 pub use crate::model::types::money::{BookingMoney, Chargeback, EventMoney, MoneyChange, Receipt};
-use crate::model::types::{Answered, Booking, Cart};
+use crate::model::types::{Answered, Booking, Cart, Event, Page};
 use crate::sales::ledger::ChargebackShift;
-use crate::transport::calls::commands;
+use crate::transport::calls::{PAGE_ITEMS, commands};
 use crate::transport::client::Client;
 use crate::transport::wire::{IntoWire, booking, case, done};
+
+/// The money by which [`Client::events_with_unfinished_money`] selects events.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UnfinishedMoney {
+    /// A booking is in payment.
+    OpenAttempts,
+    OwedRefunds,
+    /// Either of the two.
+    Any,
+}
 
 #[doc(hidden)]
 impl Client {
@@ -118,6 +129,31 @@ impl Client {
     pub async fn event_money(&self, event: EventId) -> Result<Answered<EventMoney>, Error> {
         let query = v1::GetEventMoney { event: event.into_wire() };
         self.read(event.slot(), Query::GetEventMoney(query), case!(Found::EventMoney)).await
+    }
+
+    /// Events of one shard that have `money`, by id, after `after`. With an `organisation`, only its events.
+    ///
+    /// A node of 0.3.0 lists all events that are not archived, so the caller must check the organisation too.
+    pub async fn events_with_unfinished_money(
+        &self,
+        shard: ShardId,
+        money: UnfinishedMoney,
+        organisation: Option<OrganisationId>,
+        after: Option<EventId>,
+    ) -> Result<Answered<Page<Event>>, Error> {
+        let filter = v1::MoneyFilter {
+            open_attempts: money != UnfinishedMoney::OwedRefunds,
+            owed_refunds: money != UnfinishedMoney::OpenAttempts,
+            organisation: organisation.into_wire(),
+        };
+        let kind = Query::ListEvents(v1::ListEvents {
+            after: after.into_wire(),
+            limit: PAGE_ITEMS,
+            unfinished_money: Some(filter),
+        });
+
+        let page = case!(Found::Events(list) => (list.events, list.more));
+        self.read(self.slot_of(shard)?, kind, page).await
     }
 }
 

@@ -98,7 +98,8 @@ impl Client {
     }
 
     /// Sets the buyer of a booking that belongs to somebody else; `None` deletes the buyer. The buyer never appears in
-    /// the feed. Safe to repeat.
+    /// the feed. Safe to repeat. A new buyer is refused for a sold booking whose purchase has others: an API server changes
+    /// those together.
     ///
     /// Rights: the cluster accepts only the booking's user and `CLUSTER`.
     pub async fn set_buyer(

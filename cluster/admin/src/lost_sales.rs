@@ -250,7 +250,9 @@ pub fn is_due(sale: &LostSale, to: LostSaleState) -> anyhow::Result<bool> {
     let payment = id_of(sale);
     if to == Refunding && sale.kind != MoneyKind::Charge {
         let kind = sale.kind.as_str();
-        bail!("{payment} is a {kind}, not a charge; settle it, and run `rowctl lost-sale resolve {payment}`");
+        bail!(
+            "{payment} is a {kind}, not a charge; settle it, and run `rowctl lost-sale resolve {payment}`"
+        );
     }
 
     match (sale.state, to) {

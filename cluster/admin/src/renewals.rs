@@ -41,7 +41,8 @@ pub enum Fault {
 
 impl Divided {
     pub fn describe(&self) -> String {
-        let names = |ids: &[BookingId]| Vec::from_iter(ids.iter().map(ToString::to_string)).join(", ");
+        let names =
+            |ids: &[BookingId]| Vec::from_iter(ids.iter().map(ToString::to_string)).join(", ");
         let fault = match &self.fault {
             Fault::Unlinked => "has only its first date".to_owned(),
             Fault::NotHeld(parts) => format!("lacks the holds {}", names(parts)),

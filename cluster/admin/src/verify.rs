@@ -186,7 +186,9 @@ async fn compare_halls(context: &Context, endpoints: &[String], report: &mut Rep
             report.problems.extend(halls::problems(&divided));
         }
         Err(error) => {
-            context.reporter.note(&format!("the halls' plans were not compared: {}", causes(&error)));
+            context
+                .reporter
+                .note(&format!("the halls' plans were not compared: {}", causes(&error)));
         }
     }
 }

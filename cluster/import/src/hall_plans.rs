@@ -142,7 +142,8 @@ async fn finish_earlier_change(
     context: &Context,
 ) -> anyhow::Result<()> {
     let shard = client.shard_of(venue.slot());
-    if client.cluster_version(shard).await.context("read the cluster version")? < ClusterVersion::V5 {
+    if client.cluster_version(shard).await.context("read the cluster version")? < ClusterVersion::V5
+    {
         bail!("this change needs cluster version 5; run `rowctl upgrade finalize` first");
     }
 
@@ -193,7 +194,9 @@ async fn begin(client: &Client, goal: &Goal) -> anyhow::Result<Lease> {
     let mut operation = draft(subject, request_key(), CLUSTER, hall_operation::KIND, stored);
     (operation.organisation, operation.fingerprint) = (goal.organisation(), goal.fingerprint());
 
-    Lease::begin(client, operation, runner()?).await.context("begin the change; run the command again")
+    Lease::begin(client, operation, runner()?)
+        .await
+        .context("begin the change; run the command again")
 }
 
 /// Takes the remaining steps of a change of plan.

@@ -106,7 +106,7 @@ pub enum Command {
     LogLevel(log_level::Args),
     /// Back up a cluster, archive its log, and restore any time into a new cluster.
     Backup(backup::Args),
-    /// List the charges whose booking is lost, and refund them or tick them off.
+    /// List the charges, refunds and disputes that fit no booking, and settle them.
     LostSale(backup::lost_sale::Args),
     /// Show the nodes' clocks, or accept a time that they refuse.
     Clock(clock::Args),

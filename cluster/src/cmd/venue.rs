@@ -26,7 +26,7 @@ enum Verb {
     ///
     /// Seats are matched as by `rowctl event change-plan`. A date keeps its plan if it was changed separately, or if its
     /// sale has ended for good. Exits with 1, and changes nothing, if one date can't take the change. After an
-    /// interruption, run the same command again.
+    /// interruption, an API server finishes the change, and so does the same command.
     ChangePlan(Box<hall_plans::ChangeArgs>),
 }
 
@@ -99,6 +99,7 @@ fn write_plan_change(report: &hall_plans::Report, f: &mut fmt::Formatter<'_>) ->
             hall_plans::Outcome::Done => "has the plan already",
             hall_plans::Outcome::OwnPlan => "keeps a plan of its own",
             hall_plans::Outcome::Closed => "keeps its plan, since its sale has ended",
+            hall_plans::Outcome::Refused if report.changed => "keeps its plan",
             hall_plans::Outcome::Refused => "prevents the change",
         };
         writeln!(f, "{} ({}): {outcome}", date.event, date.name)?;
@@ -111,7 +112,11 @@ fn write_plan_change(report: &hall_plans::Report, f: &mut fmt::Formatter<'_>) ->
     }
 
     match (report.changed, report.conflicts) {
-        (true, _) => f.write_str("the plan has changed"),
+        (true, 0) => f.write_str("the plan has changed"),
+        (true, refused) => write!(
+            f,
+            "the plan has changed; dates that have refused it meanwhile: {refused}; use `rowctl event change-plan` for them"
+        ),
         (false, 0) => f.write_str("nothing changed: this was a dry run"),
         (false, refused) => write!(f, "nothing changed; dates that prevent it: {refused}"),
     }

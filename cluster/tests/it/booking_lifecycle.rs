@@ -3,9 +3,11 @@
 
 use rowlock_client::key::request_key;
 use rowlock_client::moves::MovePlan;
+use rowlock_client::operations::{Lease, OVERDUE_AFTER_MS, Runner, draft};
 use rowlock_client::purchases::{ChangeAction, ChangePart};
-use rowlock_client::types::BookingId;
+use rowlock_client::types::{BookingId, ChargebackOrder};
 use rowlock_client::{CLUSTER, subject};
+use rowlock_facts::hall_changes::{History, record_followed};
 use rowlock_testing::Deadline;
 use serde_json::{Value, json};
 
@@ -186,4 +188,66 @@ async fn verify_names_a_divided_purchase_until_a_correction_has_reached_all_date
     let correction = json!({"email": "bea@example.org", "recallTickets": true});
     shop.put(&format!("/bookings/{part}/buyer"), &organiser, correction).await;
     assert_eq!(cluster.run("verify --output json").exits(0).json()["divided_purchases"], 0);
+}
+
+#[tokio::test]
+async fn verify_names_a_divided_chargeback_until_it_is_sent_again() {
+    let (cluster, shop) = Shop::open();
+    let organiser = cluster.token("organiser", "organiser");
+    let anna = signed_in(&shop, "anna@example.org").await;
+    let [lead, part] = two_dates(&shop, &organiser, &anna).await;
+
+    // Only the lead has its half, as if the server of an earlier release had died.
+    let (reference, reason) = ("arn-1".to_owned(), "fraudulent".to_owned());
+    let half = ChargebackOrder { reference, amount: 8_000, reason, void: true };
+    cluster.client().await.mark_chargeback(lead, half, CLUSTER, request_key()).await.unwrap();
+    let problem = format!("chargeback arn-1 of booking {lead} has not reached {part}");
+    cluster.run("verify").exits(1).says(&problem);
+
+    let whole =
+        json!({"reference": "arn-1", "amount": 160, "reason": "fraudulent", "voidTickets": true});
+    shop.post(&format!("/bookings/{lead}/chargebacks"), &organiser, whole, 200).await;
+    assert_eq!(cluster.run("verify --output json").exits(0).json()["divided_chargebacks"], 0);
+}
+
+#[tokio::test]
+async fn doctor_and_verify_name_an_operation_only_while_it_is_overdue() {
+    let (cluster, shop) = Shop::open();
+    let organiser = cluster.token("organiser", "organiser");
+    let anna = signed_in(&shop, "anna@example.org").await;
+    let [lead, _] = two_dates(&shop, &organiser, &anna).await;
+
+    // No server takes over an operation before it is due, so this one stays as it is stored.
+    let client = cluster.client().await;
+    let now_ms = u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap();
+    let mut stuck = draft((lead.slot(), lead.0), request_key(), CLUSTER, "test", Vec::new());
+    stuck.begun_ms = now_ms - 2 * OVERDUE_AFTER_MS;
+    (stuck.standing.progressed_ms, stuck.standing.due_ms) = (stuck.begun_ms, now_ms + 3_600_000);
+    stuck.standing.failure = "unavailable".to_owned();
+    client.begin_operation(&stuck).await.unwrap();
+
+    let named = format!("operation {} (test of {lead})", stuck.id);
+    cluster.run("doctor").exits(1).says(&named).says("`unavailable`");
+    cluster.run("verify").exits(1).says(&named).says("`unavailable`");
+
+    let mut lease = Lease::take(&client, stuck, Runner { holder: 1, now_ms }).await.unwrap();
+    lease.pause(Vec::new(), now_ms + 3_600_000).await.unwrap();
+    assert_eq!(cluster.run("verify --output json").exits(0).json()["overdue_operations"], 0);
+    assert!(!cluster.run("doctor").stdout.contains("operation-overdue"));
+}
+
+#[tokio::test]
+async fn verify_names_a_hall_whose_change_has_reached_only_a_date() {
+    let (cluster, shop) = Shop::open();
+    let event = event(&shop, &cluster.token("organiser", "organiser")).await;
+    let client = cluster.client().await;
+    let date = client.event(event.parse().unwrap()).await.unwrap().value;
+    let (hall, map) = (date.spec.venue, date.spec.map);
+
+    // The date records the change before the hall does, so this is what a crash between the two has left.
+    let ahead = History::read(&client, hall).await.unwrap().with_next(map, map);
+    record_followed(&client, date.id, ahead, CLUSTER.into(), request_key()).await.unwrap();
+
+    let problem = format!("a change of the plan of hall {hall} has reached only {event}");
+    cluster.run("verify").exits(1).says(&problem).says("rowctl venue change-plan");
 }

@@ -4,7 +4,11 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, SystemTime};
 
+use rowlock_client::CLUSTER;
 use rowlock_client::engine::{Customer, Engine, Key, NewEvent, NewVenue};
+use rowlock_client::key::request_key;
+use rowlock_client::operations::{Lease, Runner, draft};
+use rowlock_client::plan::csv;
 use serde_json::{Value, json};
 
 use crate::support::playground::Playground;
@@ -170,6 +174,41 @@ async fn hall_changes_with_all_its_dates_or_with_none_and_a_repeat_changes_nothi
             assert_eq!(client.event(show.id).await.unwrap().value.counts.total, total);
         }
     }
+}
+
+#[tokio::test]
+async fn change_of_a_hall_that_was_interrupted_is_finished_by_the_same_command() {
+    let (ground, dir) = (Playground::start("--shards 1"), tempfile::tempdir().unwrap());
+    let client = ground.client().await;
+    let engine = Engine::from(client.clone());
+    let hall = NewVenue::new("Odeon", "UTC").row("Stalls", "A", 1..=3);
+    let hall = engine.create_venue(Key::of("hall"), hall).await.unwrap();
+    let show = NewEvent::new("Hamlet", SystemTime::now() + Duration::from_hours(48), "EUR");
+    let show = engine.create_event(hall, Key::of("show"), show.price("Stalls", 100)).await.unwrap();
+
+    let list = "section,row,seat,last-seat,category\nStalls,A,1,4,Stalls\n";
+    let edited = csv::parse(list.as_bytes(), &csv::ColumnMapping::default()).unwrap();
+    let edited =
+        client.put_seat_map(hall.slot(), &edited.encode().unwrap(), CLUSTER).await.unwrap();
+    let before = client.venue(hall).await.unwrap().value.venue.map;
+
+    // The lease never ends, so the playground's API server leaves the operation alone.
+    let goal = format!(
+        r#"{{"hall":{},"organisation":null,"before":{:?},"edited":{:?},"renames":{{"seats":[],"areas":[]}},"dates":[{}],"owners":null}}"#,
+        hall.0, before.0, edited.0, show.id.0
+    );
+    let operation =
+        draft((hall.slot(), hall.0), request_key(), CLUSTER, "change-hall-plan", goal.into());
+    let runner = Runner { holder: 1, now_ms: u64::MAX / 2 };
+    let id = Lease::begin(&client, operation, runner).await.unwrap().operation().id;
+
+    let file = dir.path().join("hall.csv");
+    std::fs::write(&file, list).unwrap();
+    ground.run(&format!("venue change-plan {hall} {} --yes", file.display())).exits(0);
+
+    assert!(!client.operation(id).await.unwrap().value.unwrap().is_open());
+    assert_eq!(client.venue(hall).await.unwrap().value.venue.capacity, 4);
+    assert_eq!(client.event(show.id).await.unwrap().value.counts.total, 4);
 }
 
 #[tokio::test]

@@ -252,7 +252,12 @@ impl Plan {
         if plan.parts.iter().any(|it| {
             matches!(
                 it,
-                Part::Desk | Part::Settings | Part::Purchases | Part::Renewals | Part::Operations | Part::Accounts
+                Part::Desk
+                    | Part::Settings
+                    | Part::Purchases
+                    | Part::Renewals
+                    | Part::Operations
+                    | Part::Accounts
             )
         }) {
             plan.network_faults.calls_twice = RARE_CALLS_TWICE;

@@ -111,6 +111,24 @@ fn date_change_that_skips_a_step_is_found() {
 }
 
 #[test]
+fn operations_end_whole_whoever_runs_them() {
+    holds("operations", &["changed once", "changed twice", "unchanged"]);
+}
+
+#[test]
+fn operation_that_breaks_the_protocol_is_found() {
+    use rowlock_jepsen_model::operations::{Bug, ORDERED, Operations, RELEASED, WHOLE};
+    for (bug, promise) in [
+        (Bug::IgnoresFence, WHOLE),
+        (Bug::ReleasesUndecided, WHOLE),
+        (Bug::ReservesLate, RELEASED),
+        (Bug::NotExclusive, ORDERED),
+    ] {
+        found(&explore(&Operations::new(Some(bug)), STATES_MAX), promise);
+    }
+}
+
+#[test]
 fn purchase_change_reaches_all_dates_whatever_happens() {
     holds("purchase", &["corrected", "new codes", "new codes, and then corrected", "unchanged"]);
 }

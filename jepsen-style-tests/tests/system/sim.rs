@@ -106,7 +106,8 @@ fn changes_of_purchases_under_faults_reach_all_dates() {
 fn operations_under_faults_end_whole() {
     let _machine = machine::beside_others();
     for seed in [1, 3] {
-        let plan = Plan { parts: vec![Part::Operations], workers: 0, shoppers: 0, ..Plan::of(seed) };
+        let plan =
+            Plan { parts: vec![Part::Operations], workers: 0, shoppers: 0, ..Plan::of(seed) };
         let outcome = simulate(seed, &plan);
         assert!(outcome.violations.is_empty(), "seed {seed}: {:#?}", outcome.violations);
     }

@@ -71,14 +71,12 @@ fn use_cases_take_their_keys_from_the_router() {
         "webhooks/delivery.rs",
         "email_queue/",
         "notify/bookmarks.rs",
-        "notify/renamed_seats.rs",
-        // The upkeep of renewals does too. An amendment names the places that it has seen, so it needs no stable key.
+        "notify/renamed_seats/",
+        // The upkeep of renewals does too.
         "renewals/next_date.rs",
         "renewals/reminders.rs",
         "renewals/season_end.rs",
-        "renewals/upkeep.rs",
         "seasons/deadline.rs",
-        "seasons/renewal_terms.rs",
         // So does the erasure of old buyers.
         "seasons/renewal_reference.rs",
         // A lock is no step of its request, and its commands are conditional.

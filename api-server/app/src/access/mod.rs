@@ -18,6 +18,7 @@ pub mod holding;
 pub mod load;
 pub mod max_age;
 pub mod moves;
+pub mod operations;
 pub mod order;
 pub mod purchases;
 pub mod shop;

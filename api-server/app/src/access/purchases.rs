@@ -58,24 +58,19 @@ pub(crate) async fn sold(app: &App, order: StoredOrder) -> Result<Purchase, Erro
     read(app, purchase.named().id).await
 }
 
-/// Returns the order's root if that has a pending change which the order has not followed. It reads only the bookings on
-/// the way to the root, so the shards of other dates may be down.
-pub(crate) async fn root_ahead_of(
+/// Returns the root of an order's purchase; `None` if that is the order itself. It reads only the bookings on the way there,
+/// so the shards of other dates may be down.
+pub(crate) async fn root_of(
     app: &App,
     order: &StoredOrder,
-) -> Result<Option<BookingId>, Error> {
+) -> Result<Option<Box<StoredOrder>>, Error> {
     let mut earlier: Option<Box<StoredOrder>> = None;
     for _ in 0..=MOVED_BOOKINGS_MAX {
-        let current = earlier.as_deref().unwrap_or(order);
-        if let Some(change) = &current.pending_change {
-            return Ok((change.epoch > order.purchase.epoch).then_some(current.id));
-        }
-
-        let Some(wanted) = Wanted::towards_root(current) else { break };
+        let Some(wanted) = Wanted::towards_root(earlier.as_deref().unwrap_or(order)) else { break };
         let Some(next) = Box::pin(read_member(app, wanted, false)).await? else { break };
         earlier = Some(Box::new(next));
     }
-    Ok(None)
+    Ok(earlier)
 }
 
 /// Returns `None` if the booking does not exist. Any other refusal is an error, or a change would silently miss a member.

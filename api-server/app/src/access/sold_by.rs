@@ -5,16 +5,17 @@
 //! and their seat picker.
 //!
 //! The code handles these cases:
-//! - A server dies between creating an event and storing the setting: the event is a draft, and a repeat completes it.
+//! - A server dies between creating an event and storing the setting: both are steps of one operation.
 //! - The setting can't be read: the hold fails. Pages rely on the index, so that they outlast an outage.
 //! - The setting changes during a sale: holds can still be paid, and buyers who paid here keep getting emails.
-//! - It changes while renewals are open: they are holds too. Their subscribers can give up places, but not take others.
+//! - It changes while renewals are open: they are holds too. Their subscribers keep getting emails, and can give up places,
+//!   but not take others.
 
 use std::time::Duration;
 
 use api_base::problem::Problem;
 use rowlock_client::Error;
-use rowlock_client::types::{Booking, EventId};
+use rowlock_client::types::{Booking, EventId, RequestKey, UserId};
 use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::event::SOLD_BY_API;
 use rowlock_proto::ErrorCode;
@@ -22,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
 
-use crate::app::{App, Call};
+use crate::app::App;
 use crate::identity::caller::Caller;
 
 /// Longest wait of a page for the setting of an event that the index does not know.
@@ -53,13 +54,15 @@ pub async fn shown(app: &App, event: EventId) -> SoldBy {
 
 /// Stores the setting, after the rest of a request has taken effect.
 pub(crate) async fn store(
-    call: &Call,
+    app: &App,
     event: EventId,
     wanted: Option<SoldBy>,
+    user: UserId,
+    key: RequestKey,
 ) -> Result<(), Problem> {
-    let (Call { app, caller, request }, Some(wanted)) = (call, wanted) else { return Ok(()) };
+    let Some(wanted) = wanted else { return Ok(()) };
     let patch = Patch::default().set_flag(SOLD_BY_API, wanted == SoldBy::Api);
-    let stored = app.set_attributes(event, patch, caller.user, request.step_key()).await;
+    let stored = app.set_attributes(event, patch, user, key).await;
     stored.map_err(|error| Problem::from(error).after_side_effect())
 }
 
@@ -88,5 +91,16 @@ pub async fn require_page(app: &App, event: EventId) -> Result<(), Problem> {
 /// False if the organiser's own shop writes to the buyer of this booking, so that Rowlock must not.
 pub(crate) async fn notifies(app: &App, booking: &Booking) -> Result<bool, Error> {
     let was_paid_here = super::shop::is_paid_here(booking) && app.provider.owns(&booking.intent);
-    Ok(was_paid_here || !is_api(app, booking.event).await?)
+    Ok(was_paid_here
+        || !is_api(app, booking.event).await?
+        || Box::pin(is_unpaid_renewal(app, booking)).await?)
+}
+
+/// An own shop can't sell season tickets, so it would never write to a subscriber about a renewal.
+async fn is_unpaid_renewal(app: &App, booking: &Booking) -> Result<bool, Error> {
+    if booking.state.was_sold() || booking.extras.channel.is_empty() {
+        return Ok(false);
+    }
+    let found = super::find::optional(app.inventory.order(booking.id).await)?;
+    Ok(found.is_some_and(|order| order.value.ledger.season.as_ref().is_some_and(|it| it.renewal)))
 }

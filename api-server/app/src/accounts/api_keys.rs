@@ -263,7 +263,11 @@ pub(crate) struct CreateApiKey {
 #[derive(Clone, Copy, Deserialize, Serialize)]
 enum NewKeyOwner {
     /// `session` is that of the user's token, which is checked if it `can_end`.
-    User { user: u128, session: Option<u128>, can_end: bool },
+    User {
+        user: u128,
+        session: Option<u128>,
+        can_end: bool,
+    },
     Organisation(Mandate),
 }
 

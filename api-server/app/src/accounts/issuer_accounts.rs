@@ -111,7 +111,8 @@ async fn account_of(
             .map(|(issuer, own)| (issuer.to_owned(), own.to_owned()))
             .unzip();
         let (email, linked_ms) = (Some(email.clone()), Some(time::now_ms()));
-        let entry = Identity { issuer, subject, email, linked_ms, passwords, ..Identity::default() };
+        let entry =
+            Identity { issuer, subject, email, linked_ms, passwords, ..Identity::default() };
 
         let new_user = new_user.map(NewUser);
         let goal = LinkIdentity { user: id.0, identity, entry, linked_user, is_verified, new_user };

@@ -52,7 +52,9 @@ pub async fn register(
             return Err(email_taken_problem());
         }
         let (was, is) = (&owner.user, &user);
-        if (&was.first_name, &was.last_name, &was.phone) != (&is.first_name, &is.last_name, &is.phone) {
+        if (&was.first_name, &was.last_name, &was.phone)
+            != (&is.first_name, &is.last_name, &is.phone)
+        {
             return Err(Problem::key_reused());
         }
     }

@@ -345,7 +345,11 @@ async fn exit_ms(
 }
 
 /// Returns the version of the code with which a ticket's visitor came in, if it was replaced while they were inside.
-async fn entry_version(app: &App, booking: BookingId, ticket: TicketId) -> Result<Option<u32>, Error> {
+async fn entry_version(
+    app: &App,
+    booking: BookingId,
+    ticket: TicketId,
+) -> Result<Option<u32>, Error> {
     Ok(app.inventory.order(booking).await?.value.access.entry_version(ticket.item().into()))
 }
 

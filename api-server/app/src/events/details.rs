@@ -257,7 +257,11 @@ pub async fn create(
 
 /// Checks a new event. Its id is derived from the request, so a retry creates the same event. `body` is the fingerprint
 /// of the request's body.
-pub(crate) async fn draft_of(call: &Call, body: &[u8; 32], new: NewEvent) -> Result<Draft, Problem> {
+pub(crate) async fn draft_of(
+    call: &Call,
+    body: &[u8; 32],
+    new: NewEvent,
+) -> Result<Draft, Problem> {
     let Call { app, caller, request } = call;
     let seller = new.sold_by;
     let (spec, _) = check_draft(app, caller, new).await?;

@@ -79,7 +79,12 @@ mod stored_organisation {
 
 impl Draft {
     /// The venue's slot must have the map of `spec`.
-    pub(crate) fn new(id: EventId, key: RequestKey, spec: EventSpec, seller: Option<SoldBy>) -> Self {
+    pub(crate) fn new(
+        id: EventId,
+        key: RequestKey,
+        spec: EventSpec,
+        seller: Option<SoldBy>,
+    ) -> Self {
         Self { id: id.0, key: key.0, spec, sold_by: seller.filter(|it| *it == SoldBy::Api) }
     }
 
@@ -93,7 +98,8 @@ impl Draft {
 
     pub(crate) async fn create(self, call: &Call) -> Result<(), Problem> {
         let Call { app, caller, .. } = call;
-        let has_hall_changed = !History::read(&app.inventory, self.spec.venue).await?.changes.is_empty();
+        let has_hall_changed =
+            !History::read(&app.inventory, self.spec.venue).await?.changes.is_empty();
         if self.sold_by.is_none() && !has_hall_changed {
             return self.create_event(app, caller.user).await;
         }
@@ -124,7 +130,9 @@ impl Draft {
 
         match app.inventory.create_event(id, spec.clone(), user, self.key()).await {
             Ok(_) => Ok(()),
-            Err(error) if error.code() == Some(ErrorCode::EventExists) => self.require_own(app).await,
+            Err(error) if error.code() == Some(ErrorCode::EventExists) => {
+                self.require_own(app).await
+            }
             Err(error) => Err(error.into()),
         }
     }
@@ -133,7 +141,8 @@ impl Draft {
     async fn require_own(&self, app: &App) -> Result<(), Problem> {
         let existing = app.inventory.event(self.id()).await?;
         let subject = (self.id().slot(), self.id);
-        let known = app.idempotency_cache.is_request_of(&app.inventory, subject, self.key(), existing.at);
+        let known =
+            app.idempotency_cache.is_request_of(&app.inventory, subject, self.key(), existing.at);
 
         // If the first key is unknown, the bodies are compared in what no edit can change.
         let (first, own) = (&existing.value.spec, &self.spec);
@@ -160,9 +169,15 @@ impl Goal for Draft {
         false
     }
 
-    fn advance<'a>(&'a self, (): &'a mut (), run: &'a Run) -> BoxFuture<'a, Result<Next<()>, Problem>> {
+    fn advance<'a>(
+        &'a self,
+        (): &'a mut (),
+        run: &'a Run,
+    ) -> BoxFuture<'a, Result<Next<()>, Problem>> {
         // Only the creation can be refused, since a new event has room for its attributes.
-        async move { self.create_whole(run).await.map(Next::Finished).or_else(Next::refused_unless_outage) }
-            .boxed()
+        async move {
+            self.create_whole(run).await.map(Next::Finished).or_else(Next::refused_unless_outage)
+        }
+        .boxed()
     }
 }

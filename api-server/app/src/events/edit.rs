@@ -54,7 +54,11 @@ fn event_location(spec: &EventSpec) -> EventPlace {
 
 impl Edit {
     /// Makes the edit, and returns warnings about what has moved with the event's date.
-    pub(super) async fn make(mut self, call: &Call, event: &Event) -> Result<Vec<MovedEnd>, Problem> {
+    pub(super) async fn make(
+        mut self,
+        call: &Call,
+        event: &Event,
+    ) -> Result<Vec<MovedEnd>, Problem> {
         let Call { app, caller, request } = call;
 
         // The body alone decides this, so that a repeat meets the record of its first attempt.
@@ -137,7 +141,11 @@ impl Goal for Edit {
         false
     }
 
-    fn advance<'a>(&'a self, (): &'a mut (), run: &'a Run) -> BoxFuture<'a, Result<Next<()>, Problem>> {
+    fn advance<'a>(
+        &'a self,
+        (): &'a mut (),
+        run: &'a Run,
+    ) -> BoxFuture<'a, Result<Next<()>, Problem>> {
         async move { self.apply(run).await.map(Next::Finished).or_else(Next::refused_unless_outage) }
             .boxed()
     }
@@ -189,7 +197,8 @@ async fn day_moves(
     };
 
     // The cluster would refuse this only after the other fields have changed, and for ever.
-    let merges = |one: &DayMove| moves.iter().any(|it| it.after == one.after && it.before != one.before);
+    let merges =
+        |one: &DayMove| moves.iter().any(|it| it.after == one.after && it.before != one.before);
     if moves.iter().any(merges) {
         let detail = "two days of the event would become one; change its capacities first";
         return Err(Problem::new(ErrorCode::EventStateConflict, detail));

@@ -11,6 +11,8 @@
 //! - A step fails after it has stored the end: the attributes were stored before, so its repeat can't take the
 //!   organiser's channel for a late sale under the fixed names.
 //! - Two requests set the first late end at once: both derive the same names.
+//! - The organiser has closed the late sale's channel, or the event has no room for it or its code: a late end is refused
+//!   before it is stored, and an end before the start needs no channel.
 
 use api_base::problem::Problem;
 use rowlock_client::Error;
@@ -29,6 +31,8 @@ const LEGACY_CHANNEL: &str = "Late sale";
 const LEGACY_CODE: &str = "late-sale";
 /// Limit of an event's channels; the core has the same.
 const CHANNELS_MAX: usize = 100;
+/// Limit of an event's access codes; the core has the same.
+const CODES_MAX: u32 = 10_000;
 
 /// The channel of a late sale, and its access code.
 #[derive(Debug)]
@@ -128,7 +132,29 @@ pub(crate) async fn code(app: &App, id: EventId) -> Result<Option<String>, Error
     Ok(is_legacy.then(|| LEGACY_CODE.to_owned()))
 }
 
-/// Returns the names to pass to [`set_end`], and records new ones. Call it before the end of sale is stored.
+/// True if the cluster lets a late sale change the times of this channel. One that was closed for good is not.
+fn is_adjustable(channel: &Channel) -> bool {
+    let plain = channel_until(&channel.name, channel.closes_ms);
+    *channel == Channel { opens_ms: channel.opens_ms, ..plain }
+}
+
+async fn require_room(app: &App, id: EventId, channel_count: usize) -> Result<(), Problem> {
+    if channel_count >= CHANNELS_MAX {
+        let detail = "a sale after the event's start needs a channel, and the event has too many";
+        return Err(Problem::new(ErrorCode::TermsFull, detail));
+    }
+
+    let last_page = app.inventory.terms(id, CODES_MAX - 1, 1).await?.value;
+    if !last_page.codes.is_empty() {
+        let detail =
+            "a sale after the event's start needs an access code, and the event has too many";
+        return Err(Problem::new(ErrorCode::TermsFull, detail));
+    }
+    Ok(())
+}
+
+/// Returns the names to pass to [`set_end`], and records new ones. Call it before the end of sale is stored, since it
+/// refuses all that the cluster would refuse only afterwards.
 pub(crate) async fn prepare_end(
     run: &Run,
     event: &Event,
@@ -136,21 +162,31 @@ pub(crate) async fn prepare_end(
 ) -> Result<Option<Names>, Problem> {
     let Run { app, by, request, .. } = run;
     let known = Names::find(app, event, &app.fresh_attributes(event.id).await?).await?;
-    if known.is_some() || ends_ms <= event.spec.date_ms {
-        return Ok(known);
+    let (is_recorded, is_late) = (known.is_some(), ends_ms > event.spec.date_ms);
+    if !is_recorded && !is_late {
+        return Ok(None);
     }
 
-    // The cluster would refuse the channel only after the end was stored.
-    if app.inventory.terms_summary(event.id).await?.value.channels.len() >= CHANNELS_MAX {
-        let detail = "a sale after the event's start needs a channel, and the event has too many";
-        return Err(Problem::new(ErrorCode::TermsFull, detail));
+    let names = known.unwrap_or_else(|| Names::derived(event.id));
+    let channels = app.inventory.terms_summary(event.id).await?.value.channels;
+    let own = channels.iter().find(|(channel, ..)| channel.name == names.channel);
+    match own.map(|(channel, ..)| is_adjustable(channel)) {
+        Some(true) => {}
+        Some(false) | None if !is_late => return Ok(None),
+        Some(false) => {
+            let detail =
+                "a sale after the event's start needs its channel, which was closed for good";
+            return Err(Problem::new(ErrorCode::ChannelClosed, detail));
+        }
+        None => Box::pin(require_room(app, event.id, channels.len())).await?,
     }
 
-    let names = Names::derived(event.id);
-    let patch = Patch::default()
-        .set(LATE_SALE_CHANNEL, names.channel.clone())
-        .set(LATE_SALE_CODE, names.code.clone());
-    app.set_attributes(event.id, patch, *by, request.step_key()).await?;
+    if !is_recorded {
+        let patch = Patch::default()
+            .set(LATE_SALE_CHANNEL, names.channel.clone())
+            .set(LATE_SALE_CODE, names.code.clone());
+        app.set_attributes(event.id, patch, *by, request.step_key()).await?;
+    }
     Ok(Some(names))
 }
 

@@ -38,7 +38,11 @@ impl OpenRenewals {
             return Ok(Self::default());
         }
         if found.value.state == EventState::Cancelled {
-            return Ok(Self { until_ms: bound_ms, ticket_types: BTreeSet::new(), are_moving: true });
+            return Ok(Self {
+                until_ms: bound_ms,
+                ticket_types: BTreeSet::new(),
+                are_moving: true,
+            });
         }
         Self::on_date(app, season, date, now_ms).await
     }

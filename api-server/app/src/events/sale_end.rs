@@ -4,11 +4,16 @@ use api_base::problem::Problem;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use rowlock_client::types::{EventId, EventState, OrganisationId};
+use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 
 use super::late_sales;
 use super::managed::position_of;
 use crate::operations::{Goal, Next, Run, Subject};
+
+/// The refusals that mean that the late sale's channel, or the whole sale, was closed for good.
+const CLOSED_CODES: [ErrorCode; 3] =
+    [ErrorCode::ChannelExists, ErrorCode::ChannelClosed, ErrorCode::EventStateConflict];
 
 /// An end without a value stays as it is, and 0 stands for its default.
 #[derive(Debug, Deserialize, Serialize)]
@@ -35,8 +40,11 @@ impl SetSaleEnd {
         position_of(id, app.inventory.set_sale_end(id, online_ms, *by, request.step_key()).await)?;
         self.set_desk_end(run).await?;
 
-        let opened = late_sales::set_end(run, &event, late_sale, online_ms).await;
-        opened.map_err(|error| Problem::of_event(error, id))
+        // The end is stored, so a closing that has come since the check counts as the later change.
+        match late_sales::set_end(run, &event, late_sale, online_ms).await {
+            Err(error) if error.code().is_some_and(|code| CLOSED_CODES.contains(&code)) => Ok(()),
+            opened => opened.map_err(|error| Problem::of_event(error, id)),
+        }
     }
 
     async fn set_desk_end(&self, run: &Run) -> Result<(), Problem> {
@@ -68,7 +76,11 @@ impl Goal for SetSaleEnd {
         false
     }
 
-    fn advance<'a>(&'a self, (): &'a mut (), run: &'a Run) -> BoxFuture<'a, Result<Next<()>, Problem>> {
+    fn advance<'a>(
+        &'a self,
+        (): &'a mut (),
+        run: &'a Run,
+    ) -> BoxFuture<'a, Result<Next<()>, Problem>> {
         async move { self.apply(run).await.map(Next::Finished).or_else(Next::refused_unless_outage) }
             .boxed()
     }

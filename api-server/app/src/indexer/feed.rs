@@ -119,7 +119,6 @@ async fn replay_recent_changes(app: &App, shard: ShardId, revision: u64) {
 
 /// Follows the feed until it has a gap, or the index has lost the shard's documents.
 async fn follow_from(app: &App, shard: ShardId, revision: u64) {
-    app.change_backlog.schedule_scan(shard);
     app.report_index.with(shard, |it| it.follow_from(revision));
     let mut feed = app.inventory.watch(shard, revision);
     let mut pending = Pending::new(app.index.is_persistent());
@@ -137,7 +136,6 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64) {
                     app.broadcasters.observe(change.revision, &change.kind);
                     app.payment_quota.observe(shard, change);
                     app.pending_restore.observe(shard, &change.kind);
-                    app.change_backlog.observe(change);
                     app.idempotency_cache.observe(change);
                     app.metrics.count_expired_holds(app.expiry_tracker.observe(&change.kind));
                     app.buyer_rules.observe(&change.kind);

@@ -116,7 +116,10 @@ impl NewMessage {
     fn parse_progress(&self) -> Option<(OperationId, Counts)> {
         let (id, counts) = self.cursor.as_deref()?.split_once('.')?;
         let (sent, skipped) = counts.split_once('.')?;
-        Some((id.parse().ok()?, Counts { sent: sent.parse().ok()?, skipped: skipped.parse().ok()? }))
+        Some((
+            id.parse().ok()?,
+            Counts { sent: sent.parse().ok()?, skipped: skipped.parse().ok()? },
+        ))
     }
 
     /// Returns the cursor after a page of `event`.
@@ -194,7 +197,8 @@ async fn dry_run(
 ) -> Result<Progress, Problem> {
     // All dates of a run have the same organisation, so the caller may read them.
     let (date, after) = message.parse_cursor(app, first.id)?;
-    let event = if date == first.id { first.clone() } else { app.inventory.event(date).await?.value };
+    let event =
+        if date == first.id { first.clone() } else { app.inventory.event(date).await?.value };
 
     let mailing = Mailing::new(app, goal, &event, caller.user).await?;
     let page = mailing.read(after, DRY_RUN_BOOKINGS, true).await?;
@@ -271,7 +275,8 @@ async fn follow(
         let is_running_here = claim.is_none();
         drop(claim);
 
-        let operation = found.filter(|it| it.subject == subject).ok_or_else(unknown_cursor_problem)?;
+        let operation =
+            found.filter(|it| it.subject == subject).ok_or_else(unknown_cursor_problem)?;
 
         let standing = &operation.standing;
         let was_left = !is_running_here && standing.holder == app.operation_runner.now().holder;

@@ -65,9 +65,9 @@ use tokio_util::sync::CancellationToken;
 
 pub use self::lanes::{FINISH_TIME_MAX, Lanes};
 pub use self::notifier::{Notifier, Transport};
+use self::queued::run_queue;
 #[doc(hidden)]
 pub use self::queued::send_queued;
-use self::queued::run_queue;
 pub use self::resend::send_approved_tickets;
 pub(crate) use self::resend::{ResendTickets, send_tickets_again};
 use crate::app::supervisor::supervise;

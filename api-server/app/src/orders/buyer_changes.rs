@@ -132,7 +132,8 @@ async fn check_and_change(
 ) -> Result<(), Problem> {
     let Call { app, caller, .. } = call;
     let actor = purchases::actor(app, caller, purchase, (Permission::Sell, is_staff)).await?;
-    let has_ended_link = actor.by_link && purchase.named().access.link_version != caller.link_version;
+    let has_ended_link =
+        actor.by_link && purchase.named().access.link_version != caller.link_version;
     if has_ended_link || purchase.is_link_outdated(&actor) {
         return Err(orders::link_replaced());
     }

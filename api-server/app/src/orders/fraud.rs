@@ -8,7 +8,9 @@ use api_domain::status::RiskStatus;
 use api_domain::stored_texts;
 use futures_util::future::BoxFuture;
 use rowlock_client::risk::{RiskLimits, RiskPage};
-use rowlock_client::types::{Booking, BookingId, BookingState, EventId, OrganisationId, RequestKey};
+use rowlock_client::types::{
+    Booking, BookingId, BookingState, EventId, OrganisationId, RequestKey,
+};
 use rowlock_client::{Answered, Error, Principal};
 use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
@@ -126,7 +128,8 @@ pub async fn review(
     for other in Vec::from_iter(purchase.holding_payment()) {
         let is_waiting =
             other.extras.risk.as_ref().is_some_and(|it| RiskStatus::of(it) == RiskStatus::Waiting);
-        let is_concerned = other.id != booking.id && other.state.was_paid() && (is_waiting || !fine);
+        let is_concerned =
+            other.id != booking.id && other.state.was_paid() && (is_waiting || !fine);
         if is_concerned
             && access::is_allowed_for_event(app, caller, Permission::Manage, other.event).await?
         {
@@ -142,7 +145,10 @@ pub async fn review(
         is_fine: fine,
     };
     operations::perform(app, Origin::of(call), goal).await?;
-    app.inventory.booking(booking.id).await.map_err(|error| Problem::from(error).after_side_effect())
+    app.inventory
+        .booking(booking.id)
+        .await
+        .map_err(|error| Problem::from(error).after_side_effect())
 }
 
 /// A verdict on all dates of a payment, with its refunds and emails.

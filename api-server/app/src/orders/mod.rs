@@ -2,7 +2,6 @@
 
 pub mod buyer_changes;
 pub mod buyer_details;
-mod buyer_notices;
 pub mod buyers;
 pub mod checkout;
 pub mod corrections;
@@ -11,7 +10,6 @@ pub mod details;
 pub mod fraud;
 pub mod holds;
 pub mod imports;
-mod late_repeats;
 pub mod moves;
 pub mod new_codes;
 pub mod one_date;

@@ -6,7 +6,7 @@
 use api_base::problem::Problem;
 use api_domain::owner::{StoredOrder, buyer_email};
 use api_domain::purchase::{Code, part_key};
-use rowlock_client::types::{BookingId, BookingState, UserId};
+use rowlock_client::types::{BookingId, BookingState};
 
 use super::pending_changes::{self, Outcome, Source, decision, purchase_to_change};
 use crate::access::holding::Holding;
@@ -103,7 +103,14 @@ async fn renew_purchase(call: &Call, holding: &Holding) -> Result<Outcome, Probl
     if !has_something_to_end {
         return Err(no_tickets());
     }
-    count_email(app, purchase.root().id, purchase.root().user).await?;
+
+    // Whoever has stolen a link or a session must not use up the quota of those who can lock them out.
+    let asker = match (is_staff, caller.order.is_some()) {
+        (true, _) => "staff",
+        (false, true) => "link",
+        (false, false) => "account",
+    };
+    count_email(app, purchase.root().id, asker).await?;
 
     let source =
         if purchase.is_link_outdated(&actor) { Source::OutdatedLink } else { Source::Request };
@@ -123,12 +130,12 @@ async fn renew_held_tickets(call: &Call, holding: &Holding) -> Result<(), Proble
         return Err(Problem::booking_not_found());
     }
 
-    count_email(&call.app, order.id, holder).await?;
+    count_email(&call.app, order.id, &holder.to_string()).await?;
     Box::pin(held_codes::renew(call, order, holder, codes)).await
 }
 
 /// Each request sends an email.
-async fn count_email(app: &App, booking: BookingId, holder: UserId) -> Result<(), Problem> {
-    rate_limit::check_account(&app.limiter, Policy::MailAccount, &format!("{booking} {holder}"))
+async fn count_email(app: &App, booking: BookingId, asker: &str) -> Result<(), Problem> {
+    rate_limit::check_account(&app.limiter, Policy::MailAccount, &format!("{booking} {asker}"))
         .await
 }

@@ -181,7 +181,8 @@ pub(crate) async fn delete_buyers_of_account(
 
     for order in Box::pin(orders_of_account(app, user, email.as_deref())).await? {
         // An earlier run may have released only the first date.
-        let leads_renewal = order.ledger.season.as_ref().is_some_and(|it| it.renewal && it.lead.is_none());
+        let leads_renewal =
+            order.ledger.season.as_ref().is_some_and(|it| it.renewal && it.lead.is_none());
         if leads_renewal && matches!(order.state, BookingState::Held | BookingState::Released) {
             Box::pin(end_renewal(app, &order)).await?;
         }

@@ -613,7 +613,8 @@ pub async fn offer(
     let offers_any = !is_dry_run && renewals.iter().any(Result::is_ok);
 
     let decisions = Vec::from_iter(renewals.into_iter().map(|renewal| async move {
-        match async { Box::pin(renewal?.decide(&call.app, (season, others), options)).await }.await {
+        match async { Box::pin(renewal?.decide(&call.app, (season, others), options)).await }.await
+        {
             Err(problem) if problem.status().is_server_error() => Err(problem),
             verdict => Ok(verdict),
         }

@@ -100,7 +100,8 @@ impl ShortChange for InviteMember {
             return Err(problem);
         }
 
-        let Organisation { name, language, .. } = find::organisation(app, organisation).await?.value;
+        let Organisation { name, language, .. } =
+            find::organisation(app, organisation).await?.value;
         let token = InvitationToken { organisation, invitation, secret }.text();
         let sent = emails::send_invitation(app, email.clone(), (organisation, &name), role, &token);
         let language = Language::parse(&language).unwrap_or_else(Language::current);

@@ -119,7 +119,8 @@ impl ShortChange for ChangeMember {
         if let Some(role) = &self.new_role {
             // The member has got this role already, or another one since. A late runner must not give rights back.
             if run.is_resumed {
-                let now = find::organisation(&run.app, self.mandate.id()).await?.value.role_of(user);
+                let now =
+                    find::organisation(&run.app, self.mandate.id()).await?.value.role_of(user);
                 if now.is_some_and(|now| Some(role_name(now)) != self.old_role.as_deref()) {
                     return Ok(());
                 }

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::original::Original;
 use super::{reindex, subject_of_run};
+use crate::access::find;
 use crate::events::batch::{Batch, Effect, EventResult, Results};
 use crate::operations::{Goal, Next, Run, Subject};
 
@@ -26,7 +27,8 @@ pub(crate) struct AddDates {
 
 impl AddDates {
     async fn read_original(&self, run: &Run) -> Result<Original, Problem> {
-        let original = Box::pin(Original::read(&run.app, EventId(self.event), self.keeps_code_dates)).await?;
+        let original =
+            Box::pin(Original::read(&run.app, EventId(self.event), self.keeps_code_dates)).await?;
         original.join_run(run).await?;
         Ok(original)
     }
@@ -114,8 +116,22 @@ impl CopyEvent {
             original.rename(name.clone());
         }
 
-        let spec = original.spec_on(self.date_ms, self.moves_sale)?;
-        Box::pin(original.copy(run, EventId(self.copy), spec, run.key)).await
+        let (id, spec) = (EventId(self.copy), original.spec_on(self.date_ms, self.moves_sale)?);
+        let Err(mut problem) = Box::pin(original.copy(run, id, spec, run.key)).await else {
+            return Ok(());
+        };
+
+        // No command deletes an event, so the caller must learn of a draft that lacks some settings.
+        if problem.status().is_client_error()
+            && find::optional(run.app.inventory.event(id).await)?.is_some()
+        {
+            problem.detail = format!(
+                "{}; the draft {id} lacks some settings, so complete or cancel it",
+                problem.detail
+            );
+            problem = problem.with("draftId", id.to_string().into());
+        }
+        Err(problem)
     }
 }
 
@@ -136,10 +152,15 @@ impl Goal for CopyEvent {
         false
     }
 
-    fn advance<'a>(&'a self, (): &'a mut (), run: &'a Run) -> BoxFuture<'a, Result<Next<()>, Problem>> {
+    fn advance<'a>(
+        &'a self,
+        (): &'a mut (),
+        run: &'a Run,
+    ) -> BoxFuture<'a, Result<Next<()>, Problem>> {
         // A new draft takes all that its original has, unless somebody edits it meanwhile. It then stays a draft, and a
         // repeat of the request goes on with it.
         let copying = Box::pin(self.copy(run));
-        async move { copying.await.map(Next::Finished).or_else(Next::refused_unless_outage) }.boxed()
+        async move { copying.await.map(Next::Finished).or_else(Next::refused_unless_outage) }
+            .boxed()
     }
 }

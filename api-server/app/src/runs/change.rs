@@ -146,12 +146,14 @@ pub async fn apply(call: &Call, event: &Event, change: RunChange) -> Result<Date
     let mut results = Box::pin(compare_all(app, &goal, &source, &dates)).await?;
 
     if !goal.change.dry_run {
-        let reached = dates.iter().zip(&results).filter(|(_, it)| it.result != DateOutcome::Skipped);
+        let reached =
+            dates.iter().zip(&results).filter(|(_, it)| it.result != DateOutcome::Skipped);
         goal.dates = reached.map(|(date, _)| date.id.0).collect();
         let mut applied = Box::pin(batch::perform(call, fingerprint(&goal.change), goal)).await?;
 
         // The outcome is too small for differences and warnings, so those come from the comparison.
-        let reached = dates.iter().zip(&mut results).filter(|(_, it)| it.result != DateOutcome::Skipped);
+        let reached =
+            dates.iter().zip(&mut results).filter(|(_, it)| it.result != DateOutcome::Skipped);
         for (date, compared) in reached {
             let mut result = source.result(*date, applied.take(&date.id.to_string())?);
             if matches!(result.result, DateOutcome::Applied | DateOutcome::Differs) {
@@ -174,8 +176,10 @@ async fn compare_all(
     dates: &[RunDate],
 ) -> Result<Vec<DateResult>, Problem> {
     let applying = &Applying { goal, source, written: &BTreeSet::new() };
-    let compare = |date: RunDate| async move { (date, Box::pin(applying.compare(app, date)).await) };
-    let compared: Vec<_> = stream::iter(dates.to_vec()).map(compare).buffered(EVENTS_PER_STEP).collect().await;
+    let compare =
+        |date: RunDate| async move { (date, Box::pin(applying.compare(app, date)).await) };
+    let compared: Vec<_> =
+        stream::iter(dates.to_vec()).map(compare).buffered(EVENTS_PER_STEP).collect().await;
 
     let mut results = Vec::new();
     for (date, result) in compared {
@@ -186,7 +190,10 @@ async fn compare_all(
             }
             Err(problem) => {
                 let problem = Some(problem.document());
-                source.result(date, EventResult { problem, ..EventResult::of(date.id, Effect::Failed) })
+                source.result(
+                    date,
+                    EventResult { problem, ..EventResult::of(date.id, Effect::Failed) },
+                )
             }
         });
     }
@@ -252,7 +259,11 @@ pub(crate) struct Progress {
 }
 
 impl ApplyToDates {
-    async fn take_step(&self, progress: &mut Progress, run: &Run) -> Result<Next<Results>, Problem> {
+    async fn take_step(
+        &self,
+        progress: &mut Progress,
+        run: &Run,
+    ) -> Result<Next<Results>, Problem> {
         // If the source is gone, each remaining date fails with that problem.
         let source = Box::pin(Source::read(&run.app, EventId(self.event), &self.change)).await;
         let source = source.as_ref();
@@ -283,7 +294,8 @@ impl ApplyToDates {
     ) -> Result<EventResult, Problem> {
         let id = EventId(self.dates[position]);
         let changing = async {
-            let applying = Applying { goal: self, source: source.map_err(Problem::clone)?, written };
+            let applying =
+                Applying { goal: self, source: source.map_err(Problem::clone)?, written };
 
             // A date's settings are read, merged and written back.
             let change = Box::pin(applying.change(run, id));
@@ -382,7 +394,11 @@ impl Applying<'_> {
             .collect();
 
         let effect = if differences.is_empty() { Effect::Applied } else { Effect::Differs };
-        Ok(DateResult { differences, warnings, ..source.result(date, EventResult::of(date.id, effect)) })
+        Ok(DateResult {
+            differences,
+            warnings,
+            ..source.result(date, EventResult::of(date.id, effect))
+        })
     }
 
     async fn change(&self, run: &Run, id: EventId) -> Result<Effect, Problem> {

@@ -158,7 +158,11 @@ enum DateOutcome {
 }
 
 impl DateResult {
-    fn of(date_ms: u64, zone: &str, EventResult { event_id, effect, problem }: EventResult) -> Self {
+    fn of(
+        date_ms: u64,
+        zone: &str,
+        EventResult { event_id, effect, problem }: EventResult,
+    ) -> Self {
         let result = match effect {
             _ if problem.is_some() => DateOutcome::Failed,
             Effect::Created => DateOutcome::Created,

@@ -36,7 +36,11 @@ pub(super) struct Original {
 }
 
 impl Original {
-    pub(super) async fn read(app: &App, id: EventId, keeps_code_dates: bool) -> Result<Self, Problem> {
+    pub(super) async fn read(
+        app: &App,
+        id: EventId,
+        keeps_code_dates: bool,
+    ) -> Result<Self, Problem> {
         let mut settings = Box::pin(Settings::read(app, id)).await?;
         settings.keeps_code_dates = keeps_code_dates;
         let spec = &mut settings.event.spec;
@@ -102,8 +106,7 @@ impl Original {
         }
 
         let dates = (&self.settings.event, id);
-        Box::pin(hall_changes::record_copy(&app.inventory, dates, *by, request.step_key()))
-            .await?;
+        Box::pin(hall_changes::record_copy(&app.inventory, dates, *by, request.step_key())).await?;
 
         let parts = BTreeSet::from(Part::OF_NEW_DATE);
         let to = Box::pin(Settings::read(app, id)).await?;

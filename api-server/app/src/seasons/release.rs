@@ -90,7 +90,11 @@ impl Goal for ReleaseSeasonTicket {
         false
     }
 
-    fn advance<'a>(&'a self, (): &'a mut (), run: &'a Run) -> BoxFuture<'a, Result<Next<()>, Problem>> {
+    fn advance<'a>(
+        &'a self,
+        (): &'a mut (),
+        run: &'a Run,
+    ) -> BoxFuture<'a, Result<Next<()>, Problem>> {
         let step = async move {
             let released = Box::pin(self.release(run)).await;
             released.map(Next::Finished).or_else(Next::refused_unless_outage)
@@ -118,6 +122,12 @@ fn as_error(problem: Problem) -> Error {
         Error::Unavailable { reason: problem.detail }
     } else {
         let code = problem.code();
-        Error::Refused(Refusal { code, seats: Vec::new(), limit: 0, detail: String::new(), at: None })
+        Error::Refused(Refusal {
+            code,
+            seats: Vec::new(),
+            limit: 0,
+            detail: String::new(),
+            at: None,
+        })
     }
 }

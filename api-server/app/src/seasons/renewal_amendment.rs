@@ -199,7 +199,13 @@ impl Amendment {
                 ..WantedPlaces::default()
             };
             let (reservation, key) = (reserved.reservation(run), run.request.step_key());
-            commands.push(app.inventory.reserve_places(order.id, reservation, wanted, CLUSTER, key));
+            commands.push(app.inventory.reserve_places(
+                order.id,
+                reservation,
+                wanted,
+                CLUSTER,
+                key,
+            ));
         }
 
         let first = reading.ticket.lead().event;
@@ -282,7 +288,8 @@ impl Amendment {
                 let applied = Box::pin(self.apply_to_remaining_dates(run)).await;
 
                 // A waitlist is served within moments, and the places stay reserved, so the step is tried again.
-                if applied.as_ref().is_err_and(|problem| problem.code() == ErrorCode::WaitlistFirst) {
+                if applied.as_ref().is_err_and(|problem| problem.code() == ErrorCode::WaitlistFirst)
+                {
                     return applied.map(Next::Finished);
                 }
                 let next = applied.map(Next::Finished).or_else(Next::refused_unless_outage)?;
@@ -401,7 +408,8 @@ pub(super) async fn set_types(
     types: Vec<String>,
 ) -> Result<SeasonTicket, Problem> {
     let Call { app, caller, request } = call;
-    let old = Box::pin(RenewalTerms::read(app, season, ticket.lead())).await?.ok_or_else(not_open)?;
+    let old =
+        Box::pin(RenewalTerms::read(app, season, ticket.lead())).await?.ok_or_else(not_open)?;
     if types == old.types {
         return Ok(ticket);
     }

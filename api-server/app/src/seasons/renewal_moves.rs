@@ -41,7 +41,8 @@ pub(crate) async fn successor(
 
     let later = Vec::from_iter(season.dates.iter().rev().take_while(|date| date.id != old.event));
     for date in later {
-        let hold = SeasonHold::new(old.user, season.name.clone(), season.shares(date), same.clone());
+        let hold =
+            SeasonHold::new(old.user, season.name.clone(), season.shares(date), same.clone());
         let repeat = (hold, lead_key(&season, old.user));
         if let Some(lead) = Box::pin(holds::earlier_booking(app, date.id, repeat)).await? {
             return Ok(Some(lead));

@@ -201,8 +201,7 @@ pub(crate) async fn keep_on(
         if rest.is_empty() {
             return Ok(lost);
         }
-        match app.inventory.keep_seats(date, channel, &rest, run.by, run.request.step_key()).await
-        {
+        match app.inventory.keep_seats(date, channel, &rest, run.by, run.request.step_key()).await {
             Ok(_) => return Ok(lost),
             Err(Error::Refused(refusal)) if !refusal.seats.is_empty() => lost.extend(refusal.seats),
             Err(error) => return Err(Problem::of_event(error, date)),
@@ -301,7 +300,10 @@ impl Settings {
     }
 }
 
-pub(super) fn check_below_full_price(prices: &[u64], concessions: &[Concession]) -> Result<(), Problem> {
+pub(super) fn check_below_full_price(
+    prices: &[u64],
+    concessions: &[Concession],
+) -> Result<(), Problem> {
     let is_dearer = |it: &&Concession| it.prices.iter().zip(prices).any(|(own, full)| own > full);
     let Some(dearer) = concessions.iter().find(is_dearer) else { return Ok(()) };
     let fault = format!("has {:.64}, which would cost more than the full price", dearer.name);

@@ -48,7 +48,9 @@ impl SetLimits {
             return Ok(());
         }
 
-        let set = request.once("rules", |key| app.inventory.set_buyer_rules(id, self.rules, *by, key)).await;
+        let set = request
+            .once("rules", |key| app.inventory.set_buyer_rules(id, self.rules, *by, key))
+            .await;
         app.buyer_rules.invalidate(id);
         position_of(id, set).map(drop)
     }
@@ -71,7 +73,11 @@ impl Goal for SetLimits {
         false
     }
 
-    fn advance<'a>(&'a self, (): &'a mut (), run: &'a Run) -> BoxFuture<'a, Result<Next<()>, Problem>> {
+    fn advance<'a>(
+        &'a self,
+        (): &'a mut (),
+        run: &'a Run,
+    ) -> BoxFuture<'a, Result<Next<()>, Problem>> {
         async move { self.apply(run).await.map(Next::Finished).or_else(Next::refused_unless_outage) }
             .boxed()
     }

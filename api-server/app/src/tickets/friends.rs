@@ -136,7 +136,10 @@ impl ShortChange for SendTicket {
         let Self { place, version, ref address, .. } = *self;
         let (app, id, sender) = (&run.app, BookingId(self.booking), UserId(self.sender));
 
-        let friend = app.inventory.add_friend(id.ticket(ticket_item(place)), version, sender, address).await?;
+        let friend = app
+            .inventory
+            .add_friend(id.ticket(ticket_item(place)), version, sender, address)
+            .await?;
         set_indexed(app, friend, address, true).await?;
 
         let command = DateCommand::Transfer { place, version, to: friend };

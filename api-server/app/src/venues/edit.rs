@@ -55,7 +55,8 @@ impl EditVenue {
         let (app, id) = (&run.app, VenueId(self.venue));
         let venue = self.details.applied_to(app.inventory.venue(id).await?.value.venue);
 
-        let put = app.inventory.put_venue(id, venue, run.by, venue_edit_key(run.request.key())).await;
+        let put =
+            app.inventory.put_venue(id, venue, run.by, venue_edit_key(run.request.key())).await;
         app.streets.invalidate(id);
         Ok(put.map(drop)?)
     }

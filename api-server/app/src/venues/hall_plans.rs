@@ -231,7 +231,8 @@ impl Goal for ChangeHallPlan {
             };
             if state.owes_emails() {
                 let (hall, dates) = (self.0.hall(), Vec::from_iter(self.0.dates(state)));
-                Box::pin(renamed_seats::hall::announce(run, (hall, self.organisation()), &dates)).await?;
+                Box::pin(renamed_seats::hall::announce(run, (hall, self.organisation()), &dates))
+                    .await?;
             }
             Ok(Next::Finished(outcome))
         };
@@ -260,7 +261,8 @@ pub async fn change(
 
     let progress = if let Some(key) = begun_under(call, hall, fingerprint).await? {
         let joining = move |app: App| async move {
-            let outcome = operations::earlier::<ChangeHallPlan>(&app, hall.into(), key, fingerprint);
+            let outcome =
+                operations::earlier::<ChangeHallPlan>(&app, hall.into(), key, fingerprint);
             outcome.await?.ok_or_else(|| Problem::from(Error::Unknown))
         };
         follow(app, Subject::from(hall).operation_of(key), joining).await?
@@ -270,12 +272,21 @@ pub async fn change(
         Box::pin(begin(call, hall, &edit)).await?
     };
 
-    let at = app.inventory.venue(hall).await.map_err(|error| Problem::from(error).after_side_effect())?.at;
+    let at = app
+        .inventory
+        .venue(hall)
+        .await
+        .map_err(|error| Problem::from(error).after_side_effect())?
+        .at;
     Ok(Answered { value: progress, at })
 }
 
 /// Returns the key of this request's operation, or else of an open one that makes the same change.
-async fn begun_under(call: &Call, hall: VenueId, fingerprint: u64) -> Result<Option<RequestKey>, Error> {
+async fn begun_under(
+    call: &Call,
+    hall: VenueId,
+    fingerprint: u64,
+) -> Result<Option<RequestKey>, Error> {
     let Call { app, request, .. } = call;
     if !operations::is_available(app, hall.slot()).await? {
         return Ok(None);
@@ -288,7 +299,8 @@ async fn begun_under(call: &Call, hall: VenueId, fingerprint: u64) -> Result<Opt
 
     let filter = OperationFilter { subject: Some(hall.0), ..OperationFilter::default() };
     let open = app.inventory.operations(app.inventory.shard_of(hall.slot()), &filter).await?;
-    let same = open.iter().find(|it| it.kind == hall_operation::KIND && it.fingerprint == fingerprint);
+    let same =
+        open.iter().find(|it| it.kind == hall_operation::KIND && it.fingerprint == fingerprint);
     Ok(same.map(|operation| operation.key))
 }
 
@@ -307,7 +319,9 @@ async fn begin(call: &Call, hall: VenueId, edit: &Arc<Edit>) -> Result<Progress,
     for (event, outcome) in &found.dates {
         match outcome {
             DateOutcome::Refused(problem, _) => {
-                return Err(problem.clone().with("conflictingEventId", json!(event.id.to_string())));
+                return Err(problem
+                    .clone()
+                    .with("conflictingEventId", json!(event.id.to_string())));
             }
             DateOutcome::Pending(()) | DateOutcome::Done => dates.push(event),
             DateOutcome::OwnPlan | DateOutcome::Closed => {}
@@ -321,12 +335,18 @@ async fn begin(call: &Call, hall: VenueId, edit: &Arc<Edit>) -> Result<Progress,
     let goal = hall_operation::Goal::new(&entry, map, renames, &dates, Reach::SameOrganisations);
 
     let origin = Origin::of(call);
-    let performing = move |app: App| async move { operations::perform(&app, origin, ChangeHallPlan(goal)).await };
+    let performing = move |app: App| async move {
+        operations::perform(&app, origin, ChangeHallPlan(goal)).await
+    };
     follow(app, Subject::from(hall).operation_of(origin.key), performing).await
 }
 
 /// Awaits an operation for a while. `work` has a task of its own, so that it goes on after the answer.
-async fn follow<F>(app: &App, id: OperationId, work: impl FnOnce(App) -> F) -> Result<Progress, Problem>
+async fn follow<F>(
+    app: &App,
+    id: OperationId,
+    work: impl FnOnce(App) -> F,
+) -> Result<Progress, Problem>
 where
     F: Future<Output = Result<Outcome, Problem>> + Send + 'static,
 {
@@ -346,7 +366,8 @@ where
         });
     }
 
-    let left_out = outcome.left_out.iter().filter_map(|it| Some((it.event_id.clone()?, problem_of(it))));
+    let left_out =
+        outcome.left_out.iter().filter_map(|it| Some((it.event_id.clone()?, problem_of(it))));
     Ok(Progress { remaining: 0, left_out: left_out.collect() })
 }
 

@@ -29,7 +29,11 @@ pub(crate) struct ReplaceMap {
 
 impl ReplaceMap {
     /// Stores the new map, which nobody sees before the event has it.
-    pub(super) async fn prepare(call: &Call, event: &Event, plan: PlanPreview) -> Result<Self, Problem> {
+    pub(super) async fn prepare(
+        call: &Call,
+        event: &Event,
+        plan: PlanPreview,
+    ) -> Result<Self, Problem> {
         let bytes = encode_map(&plan.change.map)?;
         let to = call.app.inventory.put_seat_map(event.id.slot(), &bytes, call.caller.user).await?;
 
@@ -113,7 +117,11 @@ impl Goal for ReplaceMap {
         false
     }
 
-    fn advance<'a>(&'a self, (): &'a mut (), run: &'a Run) -> BoxFuture<'a, Result<Next<()>, Problem>> {
+    fn advance<'a>(
+        &'a self,
+        (): &'a mut (),
+        run: &'a Run,
+    ) -> BoxFuture<'a, Result<Next<()>, Problem>> {
         let step = async move {
             if let Err(error) = Box::pin(self.replace(run)).await {
                 return Next::refused_unless_outage(self.problem_of(error));

@@ -83,7 +83,8 @@ impl BuyerChange {
 
     /// A recall has to name a buyer. True if they are removed again, so that the booking shows its account as before.
     pub(super) fn ends_without_buyer(&self) -> bool {
-        let is_unwanted = self.before.extras.buyer.is_none() || self.buyer == Some(Buyer::default());
+        let is_unwanted =
+            self.before.extras.buyer.is_none() || self.buyer == Some(Buyer::default());
         self.recalls_to_account() && is_unwanted
     }
 

@@ -7,7 +7,7 @@ use rowlock_client::Principal;
 use rowlock_client::buyers::Correction;
 use rowlock_client::ledger::ChargebackShift;
 use rowlock_client::moves::{Handover, MovePlan};
-use rowlock_client::purchases::{ChangePart, NewCard, PendingChange};
+use rowlock_client::purchases::{ChangePart, NewCard};
 use rowlock_client::refunds::BookingRefund;
 use rowlock_client::types::{
     BookingId, Buyer, ChargebackOrder, EventId, ExchangeOrder, RequestKey, Tender, UserId,
@@ -78,11 +78,6 @@ pub enum Command {
     Chargeback(ChargebackOrder),
     ReverseChargeback(String),
     ShiftChargeback(ChargebackShift),
-    /// Decides a change on the root, whose epoch was `seen`.
-    Begin {
-        seen: u32,
-        change: Box<PendingChange>,
-    },
     Follow(ChangePart),
     Finish {
         epoch: u32,

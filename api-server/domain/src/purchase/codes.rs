@@ -26,7 +26,8 @@ impl Code {
         let is_barred = are_tickets_withheld(booking) || is_voided_by_chargeback(booking);
         let is_voided = booking.extras.voids.iter().any(|void| void.place == place);
 
-        let may_admit = ticket.allows(Action::Show) || (is_barred && ticket.is_issued() && !is_voided);
+        let may_admit =
+            ticket.allows(Action::Show) || (is_barred && ticket.is_issued() && !is_voided);
         may_admit.then(|| Self { place, version: ticket.place.version() })
     }
 }

@@ -41,9 +41,11 @@ impl Purchase {
         let models = ahead.into_iter().filter(has_buyer_of_all);
         let model = models.max_by_key(|order| order.state.owns_seats())?;
 
-        let target = |order: &&StoredOrder| ChangeTarget::new(order.id, self.missed_action(order, model));
+        let target =
+            |order: &&StoredOrder| ChangeTarget::new(order.id, self.missed_action(order, model));
         let mut targets: Vec<_> = behind.iter().map(target).collect();
-        let named = self.booking(targets.iter().max_by_key(|it| it.action != ChangeAction::Skip)?.booking)?;
+        let named =
+            self.booking(targets.iter().max_by_key(|it| it.action != ChangeAction::Skip)?.booking)?;
 
         let others = self.bookings().filter(|order| behind.iter().all(|it| it.id != order.id));
         targets.extend(others.map(|order| ChangeTarget::new(order.id, ChangeAction::Skip)));

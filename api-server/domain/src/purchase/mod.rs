@@ -19,6 +19,7 @@ mod chargeback_shifts;
 mod chargebacks;
 mod codes;
 mod disputes;
+mod division;
 mod pending;
 mod remaining;
 mod walk;
@@ -28,9 +29,12 @@ use rowlock_client::types::{Booking, BookingId, BookingState, EventId};
 
 pub use self::buyer::{Actor, BuyerChange, BuyerRequest};
 pub use self::change::{Command, DateCommand, PurchaseChange, Step, is_part_key, part_key};
-pub use self::codes::{Code, CodeRenewal};
-pub use self::pending::Decision;
-pub use self::remaining::{DateRefusal, Dates, RemainingDate, Reseating, impossible_refund};
+pub use self::chargebacks::Disputable;
+pub use self::codes::Code;
+pub use self::pending::{Decision, Plan};
+pub use self::remaining::{
+    DateRefusal, Dates, RefundShare, RemainingDate, Reseating, has_exchange_part, refund_part,
+};
 pub use self::walk::{Progress, Walk, Wanted};
 use crate::moves::{Link, moved_from, moved_to};
 use crate::owner::StoredOrder;

@@ -196,7 +196,8 @@ impl Purchase {
         let mut steps: Vec<Step> = unpaid.filter_map(|order| direct_step(order, change)).collect();
         steps.sort_by_key(|step| step.booking != change.named);
         let is_required = |step: &Step| step.booking == change.named;
-        let steps = steps.into_iter().map(|step| if is_required(&step) { step } else { step.optional() });
+        let steps =
+            steps.into_iter().map(|step| if is_required(&step) { step } else { step.optional() });
         PurchaseChange::in_parts(steps.collect())
     }
 
@@ -334,14 +335,19 @@ impl Purchase {
 /// Returns the command that applies a change to a booking without an epoch; `None` if there is nothing to do.
 fn direct_step(order: &StoredOrder, change: &PendingChange) -> Option<Step> {
     let own = order.extras.buyer.as_deref();
-    let changed = || Some(changed_buyer(order, change.old_buyer.as_ref(), change.new_buyer.as_ref()?));
+    let changed =
+        || Some(changed_buyer(order, change.old_buyer.as_ref(), change.new_buyer.as_ref()?));
 
     let command = match change.action_for(order.id)? {
         // The cluster refuses a seller if there is nothing to delete.
         ChangeAction::Erase => own.map(|_| Command::SetBuyer(None))?,
         ChangeAction::SetBuyer | ChangeAction::SetBuyerAndRenew => Command::SetBuyer(changed()),
-        ChangeAction::SetBuyerKeepingCodes => Command::CorrectBuyer(changed()?, Correction::KeepCodes),
-        ChangeAction::SetBuyerAndRecall => Command::CorrectBuyer(changed()?, Correction::RecallTickets),
+        ChangeAction::SetBuyerKeepingCodes => {
+            Command::CorrectBuyer(changed()?, Correction::KeepCodes)
+        }
+        ChangeAction::SetBuyerAndRecall => {
+            Command::CorrectBuyer(changed()?, Correction::RecallTickets)
+        }
         // A recall with the same buyer ends the link of an open renewal.
         ChangeAction::NewCodes => Command::CorrectBuyer(own?.clone(), Correction::RecallTickets),
         _ => return None,

@@ -41,10 +41,12 @@ pub struct RemainingDate {
 
 impl RemainingDate {
     fn chosen_tickets(&self) -> impl Iterator<Item = Ticket<'_>> {
-        self.order.tickets().filter(Ticket::is_issued).filter(|ticket| match (&self.seats, ticket.place.kind) {
-            (None, _) => true,
-            (Some(seats), PlaceKind::Seat(seat)) => seats.contains(&seat),
-            (Some(_), PlaceKind::Area(_)) => false,
+        self.order.tickets().filter(Ticket::is_issued).filter(|ticket| {
+            match (&self.seats, ticket.place.kind) {
+                (None, _) => true,
+                (Some(seats), PlaceKind::Seat(seat)) => seats.contains(&seat),
+                (Some(_), PlaceKind::Area(_)) => false,
+            }
         })
     }
 

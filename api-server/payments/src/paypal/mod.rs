@@ -49,8 +49,8 @@ use self::signature::SignatureHeaders;
 pub use self::wire::METHOD;
 use self::wire::{Capture, Part, Report, Token, WireOrder};
 use crate::provider::{
-    ActivePayment, Activity, Answer, Changes, Charge, Dispute, Error, Intent, IntentChain, IntentState,
-    NewIntent, NewRefund, Provider, ProviderWebhook, RefundSummary, WebhookError,
+    ActivePayment, Activity, Answer, Changes, Charge, Dispute, Error, Intent, IntentChain,
+    IntentState, NewIntent, NewRefund, Provider, ProviderWebhook, RefundSummary, WebhookError,
 };
 use crate::refund_plan::Next;
 use crate::traffic::{Limits, Operation, Traffic};

@@ -134,7 +134,11 @@ impl Transaction {
     fn into_webhook(self) -> Option<ProviderWebhook> {
         let id = self.transaction_id;
         if self.transaction_event_code.starts_with("T00") {
-            return Some(ProviderWebhook::Intent { id, booking: String::new(), may_be_charged: true });
+            return Some(ProviderWebhook::Intent {
+                id,
+                booking: String::new(),
+                may_be_charged: true,
+            });
         }
         if !self.transaction_event_code.starts_with("T11") || self.paypal_reference_id.is_empty() {
             return None;

@@ -45,9 +45,9 @@ use tokio::time::Instant;
 use self::dispute::WireDispute;
 use self::wire::{List, Paid, PaymentIntent, Refund};
 use crate::provider::{
-    ActivePayment, Activity, Answer, CardForm, Changes, Charge, Dispute, Error, FraudSignals, Intent,
-    IntentChain, IntentState, NewIntent, NewRefund, Provider, ProviderWebhook, RefundSummary,
-    WebhookError,
+    ActivePayment, Activity, Answer, CardForm, Changes, Charge, Dispute, Error, FraudSignals,
+    Intent, IntentChain, IntentState, NewIntent, NewRefund, Provider, ProviderWebhook,
+    RefundSummary, WebhookError,
 };
 use crate::refund_plan::Next;
 use crate::sandbox;

@@ -2,8 +2,8 @@
 
 use api_app::accounts::{self, Registration, issuer_accounts};
 use api_app::app::Call;
-use api_app::auth::password_reset;
 use api_app::auth::emails;
+use api_app::auth::password_reset;
 use api_app::auth::sessions::{self, Session};
 use api_app::notify::lookups;
 use api_app::tokens::code_flow::SignInAttempt;

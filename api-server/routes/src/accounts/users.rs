@@ -146,11 +146,12 @@ pub(crate) struct AccountDeletion {
 ///
 /// Deletes the name, email address, phone number and password. If the address is verified, it also deletes the buyer
 /// from bookings that were made with it as a guest or at the desk. Bookings stay, under an id that does not identify
-/// the user, and so do receipts that were issued. If the request fails halfway, repeating it finishes the work.
+/// the user, and so do receipts that were issued. A deletion that has begun is finished, even if the request fails.
 #[utoipa::path(delete, path = "/users/me", tag = "accounts", request_body = AccountDeletion,
     responses((status = 204, description = "The account is deleted"),
         (status = 403, description = "not-allowed: the password is wrong"),
-        (status = 404, description = "user-not-found")))]
+        (status = 404, description = "user-not-found"),
+        (status = 409, description = "last-owner, upgrade-not-finalized")))]
 pub(crate) async fn delete(call: Call, body: Json<AccountDeletion>) -> Result<Response, Problem> {
     accounts::delete(&call, body.value.password).await?;
     Ok(StatusCode::NO_CONTENT.into_response())

@@ -75,7 +75,7 @@ pub(crate) async fn end(call: Call, event: Answered<Event>) -> Result<Response, 
 /// the event's date. A later time reopens a sale whose end has passed, unless it was ended by hand.
 #[utoipa::path(put, path = "/events/{eventId}/sale-end", tag = "events", request_body = SaleEnd,
     responses((status = 200, description = "The event", body = EventView),
-        (status = 409, description = "event-state-conflict")))]
+        (status = 409, description = "event-state-conflict, channel-closed, terms-full")))]
 pub(crate) async fn set_end(
     call: Call,
     event: Answered<Event>,

@@ -29,7 +29,7 @@ use crate::endpoint::endpoints;
 use crate::paging::cursor_or_after;
 use crate::places::dates::PurchaseDates;
 use crate::schema::values;
-use crate::views::booking::{BookingView, booking_response, quote_response};
+use crate::views::booking::{BookingView, booking_response, dates_response, quote_response};
 use crate::views::refusal::ProviderRefusalView;
 
 endpoints! {
@@ -159,7 +159,8 @@ impl NewRefund {
         (status = 409, description = "booking-state-conflict, ticket-redeemed; for an amount \
             booking-disputed, refund-limit-reached; to customers also not-returnable, \
             return-too-late, ticket-passed-on, ticket-void, booking-disputed, sale-paused, \
-            event-state-conflict: the event is cancelled, and everything is refunded anyway"),
+            event-state-conflict: the event is cancelled, and everything is refunded anyway; \
+            for the remaining dates upgrade-not-finalized"),
         (status = 422, description = "seat-unknown, place-unknown, refund-too-much, invalid, idempotency-key-reused")))]
 pub(crate) async fn refund(
     call: Call,
@@ -179,7 +180,10 @@ pub(crate) async fn refund(
             return Box::pin(quote_response(&call.app, &call.caller, quoted)).await;
         }
         Dates::One => one_date::refunds::refund(&call, access, order).await?,
-        Dates::Remaining => Box::pin(remaining_dates::refund(&call, access, order)).await?,
+        Dates::Remaining => {
+            let changed = Box::pin(remaining_dates::refund(&call, access, order)).await?;
+            return Box::pin(dates_response(&call.app, &call.caller, changed)).await;
+        }
     };
     booking_response(&call.app, &call.caller, booking).await
 }

@@ -86,6 +86,8 @@ pub const OVERRIDES: &[(&str, &str, &str)] = &[
     ("get", "/organisations/{organisationId}/late-charges", "listLateCharges"),
     ("get", "/organisations/{organisationId}/owed-refunds", "listOwedRefunds"),
     ("get", "/organisations/{organisationId}/orders/{reference}", "getOrderByReference"),
+    ("get", "/operations", "listOperations"),
+    ("get", "/organisations/{organisationId}/operations", "listOrganisationOperations"),
     ("get", "/shifts", "listShifts"),
     ("post", "/shifts", "openShift"),
     ("post", "/shifts/close", "closeShift"),

@@ -95,7 +95,7 @@ const ENGINE_MEMBERS: &[(&str, Type, &str)] = &[
 pub(super) const OTHER_MEMBERS: &[(&str, Type, &str)] = &[
     ("cardReason", Text, "ticket-replaced, ticket-void: why a season card does not admit, such as REPLACED."),
     ("challenge", Object(&["algorithm", "challenge", "salt", "signature"]), "proof-needed: the task, with `maxnumber`."),
-    ("changedBookingIds", Texts, "The bookings that a change of the remaining dates has reached before it was refused."),
+    ("changedBookingIds", Texts, "Only from servers of release 0.3.0: the bookings that a refused change of the remaining dates has reached."),
     ("column", Text, "The column of an imported file that is wrong."),
     ("conflictingEventId", Text, "The event that has this date already, or that prevents a change of its hall."),
     ("conflicts", Objects(&["field"]), "changed-meanwhile: the edited fields that have changed, each with its `path` of names and its new `value`."),

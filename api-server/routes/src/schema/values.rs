@@ -42,6 +42,9 @@ values! {
     Availability = [AvailabilityLevel::High, AvailabilityLevel::Medium, AvailabilityLevel::Low, AvailabilityLevel::SoldOut].map(AvailabilityLevel::as_str);
     /// Outcome of a payment in the sandbox.
     AuthenticationStatus = status::AuthenticationStatus::NAMES;
+    /// RUNNING, WAITING for a set time, or OVERDUE after two minutes without progress. An operation ends as FINISHED, or
+    /// as REFUSED if it has changed nothing.
+    OperationStatus = status::OperationStatus::NAMES;
     /// Role of an API key in an organisation.
     OrganisationKeyRole = [Member::Manager, Member::Seller, Member::Door].map(member);
     /// A permission that an API key can have. `events:write` is wide: it grants `events:edit` (create, change and cancel

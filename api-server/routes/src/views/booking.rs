@@ -12,6 +12,7 @@ use api_app::money::tender::TenderKind;
 use api_app::orders::details;
 use api_app::orders::holds::NewHold;
 use api_app::orders::one_date::quotes::Quoted;
+use api_app::orders::remaining_dates::{Changed, SkippedDate};
 use api_app::shops::payments::{Attempt, CustomerOrder, OtherOwedRefund, OwedRefund, intent_of};
 use api_app::tickets::people::PersonView;
 use api_base::money::Amount;
@@ -190,6 +191,10 @@ pub(crate) struct BookingView {
     /// Only in the answer to a refund or an exchange with `dryRun`.
     #[serde(skip_serializing_if = "Option::is_none")]
     quote: Option<Box<ChangeQuoteView>>,
+    /// Only in the answer to a refund or an exchange of the `remaining` dates, if some changed while it ran.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    skipped_dates: Vec<SkippedDate>,
     /// True if the booking was made at the desk. It then belongs to the organiser, and `userId` is only the clerk.
     /// Only in the answer to `GET /bookings/{bookingId}`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -325,6 +330,7 @@ impl BookingView {
             risk: extras.risk.as_deref().filter(|_| is_manager).map(RiskView::of),
             return_fees: amount(movements::return_fees(booking)),
             quote: None,
+            skipped_dates: Vec::new(),
             at_desk: false,
             role: None,
             order_token: None,
@@ -447,6 +453,17 @@ pub(crate) async fn booking_response(
     booking: Answered<Booking>,
 ) -> Result<Response, Problem> {
     let view = build_view(app, caller, &booking).await.map_err(Problem::after_side_effect)?;
+    Ok(reply::json_at(StatusCode::OK, booking.at, &view))
+}
+
+/// Builds the response to a change of the remaining dates.
+pub(crate) async fn dates_response(
+    app: &App,
+    caller: &Caller,
+    Changed { booking, skipped }: Changed,
+) -> Result<Response, Problem> {
+    let view = build_view(app, caller, &booking).await.map_err(Problem::after_side_effect)?;
+    let view = BookingView { skipped_dates: skipped, ..view };
     Ok(reply::json_at(StatusCode::OK, booking.at, &view))
 }
 

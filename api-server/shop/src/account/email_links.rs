@@ -4,8 +4,8 @@
 //! button.
 
 use api_app::app::App;
-use api_app::auth::password_reset;
 use api_app::auth::emails;
+use api_app::auth::password_reset;
 use api_app::notify::lookups;
 use api_base::i18n::t;
 use api_base::query::{Query, encode};

@@ -275,7 +275,8 @@ async fn confirmed(
                 }
             }
         },
-        has_codes,
+        // New codes also end the link, with which a stranger could take back the tickets of friends.
+        has_codes: has_codes || order.tickets().any(|it| it.allows(Action::Show)),
     })
 }
 

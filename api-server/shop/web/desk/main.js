@@ -6,6 +6,7 @@ import { loadZones } from "../shared/format.js";
 import * as session from "../shared/session.js";
 import { t } from "../shared/texts.js";
 import { dialog, languages, mayLeave } from "../shared/ui.js";
+import { operationsBar, refreshOperations } from "./operations.js";
 import { signInForm, takeToken } from "./sign-in.js";
 import { personName, who } from "./who.js";
 
@@ -67,7 +68,7 @@ const header = el(
   account,
 );
 const foot = el("footer.foot.no-print", languages(), el("button.text.leave", { type: "button", onclick: leave }, t("Sign out")));
-document.body.append(el("button.skip", { type: "button", onclick: () => main.focus() }, t("Skip to content")), header, network, main, foot);
+document.body.append(el("button.skip", { type: "button", onclick: () => main.focus() }, t("Skip to content")), header, network, operationsBar, main, foot);
 
 function find(event) {
   event.preventDefault();
@@ -109,6 +110,7 @@ async function show() {
   if (signal.aborted) return;
   const isIn = session.user() !== null;
   document.body.classList.toggle("alone", !isIn);
+  refreshOperations();
   if (!isIn) return open(signInForm(() => {}), signal);
   const page = wanted();
   const waits = setTimeout(() => signal.aborted || fill(main, el("p.waits", { role: "status" }, t("Loading"))), 250);
@@ -163,6 +165,8 @@ function frame(me, place) {
 }
 
 api.onNetwork((state) => {
+  // A slow request may be a long change, whose progress the user then sees.
+  if (state === "slow") refreshOperations();
   network.hidden = state === "good";
   network.textContent = state === "offline" ? t("You are offline. What you type is kept.") : t("The connection is slow. Still waiting for the server.");
 });

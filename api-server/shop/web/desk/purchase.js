@@ -159,19 +159,15 @@ export function purchaseWarning({ bookings, divided, isUnreadable }) {
 }
 
 /**
- * Sends a change of the remaining dates. Throws a refusal that changed nothing. If the change stopped halfway, `stopped` says why.
+ * Sends a change of the remaining dates. Throws a refusal, which has changed nothing. If dates were left out, `stopped` says so.
  * @param {string} path
  * @param {object} body
  * @returns {Promise<{ stopped?: string }>}
  */
 export async function changeRemaining(path, body) {
-  try {
-    await api.post(path, { ...body, dates: "remaining" });
-    return {};
-  } catch (problem) {
-    if (!(problem instanceof api.Problem) || !problem.body.changedBookingIds?.length) throw problem;
-    return { stopped: problem.message };
-  }
+  const { skippedDates } = await api.post(path, { ...body, dates: "remaining" });
+  if (!skippedDates) return {};
+  return { stopped: t("Some tickets were used or changed at the same moment, and stay as they are.") };
 }
 
 /** @param {string[]} lines */

@@ -334,7 +334,9 @@ const WAYS = {
       return goodbye(ticketId, seat);
     },
     async alone(ticket) {
-      const verdict = judge(ticket);
+      // A visitor's code may have been replaced since they came in. The server checks that when the exit is uploaded.
+      const version = entry(ticket.ticketId) ? Math.max(ticket.version ?? 0, rowOf(ticket.ticketId)?.version ?? 0) : ticket.version;
+      const verdict = judge({ ...ticket, version });
       if (verdict.kind === "welcome") return refused(t("This visitor is not inside."));
       if (verdict.kind !== "again") return verdict;
       await exit(ticket.ticketId, { hasLeft: true });

@@ -3,12 +3,12 @@
 use rowlock_client::types::BookingId;
 use serde_json::{Value, json};
 
+use super::Stop;
 use super::history::{History, dollars};
 use super::model::{
     Date, FIXED_DISCOUNT, Holder, Kind, ModelOrder, Origin, Promotion, RETURN_FEE, Tax, Terms,
     Ticket,
 };
-use super::Stop;
 use crate::bodies::{changed, event_body, seat};
 
 pub(super) fn start_time(day: u32) -> String {

@@ -141,7 +141,12 @@ async fn each_route_needs_its_scope() {
         let people = ["/auth/", "/users/", "/organisations", "/invitations"];
         let account = people.iter().any(|start| ask.path.starts_with(start));
         let expected = match (account, ask.path) {
-            (_, "/users/me/bookings" | "/organisations/{organisationId}/events") => 1,
+            (
+                _,
+                "/users/me/bookings"
+                | "/organisations/{organisationId}/events"
+                | "/organisations/{organisationId}/operations",
+            ) => 1,
             (_, "/users/me") if ask.method == Method::GET => SCOPES.len(),
             (true, _) => 0,
             (false, _) => 1,

@@ -54,7 +54,8 @@ impl Hall {
 
     /// Returns a copy whose server has died after so many commands of a request.
     async fn interrupted(&self, commands: u64, request: impl AsyncFn(&Self)) -> Self {
-        let server = Server::over(self.server.cluster.copy(), Arc::clone(&self.server.app.provider));
+        let server =
+            Server::over(self.server.cluster.copy(), Arc::clone(&self.server.app.provider));
         server.until_found("", u32::try_from(self.dates.len()).unwrap()).await;
         server.skip_feeds().await;
 
@@ -194,7 +195,8 @@ async fn repeat_under_the_same_key_changes_only_the_dates_that_have_failed() {
     http!(server, "organiser" POST ("/events/{}/block-seats", dates[0]) {"seatIds": [seats[0][0]], "reason": "camera"} => 204);
     hall.set_price(server, 0, 90).await;
 
-    let (path, body) = (format!("/events/{}/dates/apply", dates[0]), json!({"parts": ["prices", "blocked"]}));
+    let (path, body) =
+        (format!("/events/{}/dates/apply", dates[0]), json!({"parts": ["prices", "blocked"]}));
     let send = || server.call(Method::POST, &path, "organiser", "k", Some(body.clone()));
     check!(send().await => 200, .dates[*].result == ["APPLIED", "FAILED"]);
 
@@ -211,7 +213,8 @@ async fn hall_swaps_its_rows_once_and_gets_its_seat_back_on_all_dates_or_on_none
     hall.remove_seat().await;
 
     let swap = async |it: &Hall| {
-        let renames = [("A", "B"), ("B", "A")].map(|(old, new)| json!({"old": ["BALCONY", old], "new": ["BALCONY", new]}));
+        let renames = [("A", "B"), ("B", "A")]
+            .map(|(old, new)| json!({"old": ["BALCONY", old], "new": ["BALCONY", new]}));
         it.put_plan(json!({"seatList": seat_list(2), "renames": renames})).await;
     };
     let observe = async |it: &Hall| {
@@ -317,7 +320,13 @@ async fn api_server_finishes_the_change_of_plan_that_rowctl_has_begun() {
     let map = client.put_seat_map(id.slot(), &edited.encode().unwrap(), CLUSTER).await.unwrap();
 
     let (entry, events) = (client.venue(id).await.unwrap().value, hall.events().await);
-    let goal = Goal::new(&entry, map, Renames::default(), &Vec::from_iter(&events), Reach::AllOrganisations);
+    let goal = Goal::new(
+        &entry,
+        map,
+        Renames::default(),
+        &Vec::from_iter(&events),
+        Reach::AllOrganisations,
+    );
     let stored = serde_json::to_vec(&goal).unwrap();
     let operation = draft((id.slot(), id.0), request_key(), CLUSTER, hall_operation::KIND, stored);
     Lease::begin(client, operation, Runner { holder: 1, now_ms: client.clock_ms() }).await.unwrap();
@@ -332,7 +341,9 @@ async fn new_name_of_a_hall_reaches_all_its_dates_or_none() {
     let rename = async |it: &Hall| {
         http!(it.server, "organiser" PATCH ("/venues/{}", it.id) {"name": "Odeon"});
     };
-    let names = async |it: &Hall| json!(Vec::from_iter(it.events().await.into_iter().map(|event| event.spec.venue_name)));
+    let names = async |it: &Hall| {
+        json!(Vec::from_iter(it.events().await.into_iter().map(|event| event.spec.venue_name)))
+    };
     hall.assert_whole(rename, names, json!(["Odeon", "Odeon", "Odeon"])).await;
 }
 
@@ -358,7 +369,10 @@ async fn date_that_renames_a_standing_area_remembers_the_labels_that_it_had_from
     // Next year's list would otherwise apply the same rename of the hall a second time.
     let after = server.cluster.event(id).await.unwrap().value;
     let history = History::read(&server.cluster, after.spec.venue).await.unwrap();
-    assert_eq!(history.followed_by(&server.cluster, &after).await.unwrap().unwrap().map, before.spec.map);
+    assert_eq!(
+        history.followed_by(&server.cluster, &after).await.unwrap().unwrap().map,
+        before.spec.map
+    );
 }
 
 #[tokio::test]

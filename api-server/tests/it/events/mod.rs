@@ -3,6 +3,7 @@
 mod blocked;
 mod cancellations;
 mod catalogue;
+mod interruptions;
 pub(crate) mod live;
 mod multi_day;
 pub(crate) mod plan_changes;

@@ -115,6 +115,23 @@ async fn late_end_that_is_interrupted_after_any_command_is_finished_by_its_repea
 }
 
 #[tokio::test]
+async fn closed_channel_of_a_late_sale_refuses_a_late_end_whole_and_allows_an_early_one() {
+    let festival = Festival::new().await;
+    let Festival { server, event, .. } = &festival;
+    festival.sell_for(2).await;
+
+    let terms = http!(server, "organiser" GET "/events/{event}/terms" => 200);
+    let channel = terms.text_at("/channels/0/name").replace(' ', "%20");
+    http!(server, "organiser" DELETE "/events/{event}/channels/{channel}" => 204);
+    let before = http!(server, "organiser" GET "/events/{event}" => 200);
+
+    http!(server, "organiser" PUT "/events/{event}/sale-end" {"saleEndDate": festival.end_after(3)} => 409 "channel-closed");
+    http!(server, "organiser" GET "/events/{event}" => .saleEndDate == before.at("/saleEndDate"));
+
+    festival.sell_for(0).await;
+}
+
+#[tokio::test]
 async fn late_sale_stored_under_the_fixed_names_goes_on_and_can_be_changed() {
     let festival = Festival::new().await;
     let Festival { server, event, seats, .. } = &festival;

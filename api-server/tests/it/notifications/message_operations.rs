@@ -155,7 +155,11 @@ async fn message_reaches_everybody_or_nobody_wherever_its_server_stops() {
 
         Box::pin(server.recover()).await;
 
-        assert_eq!(server.emails().len(), if has_begun { 2 } else { 0 }, "after {commands} commands");
+        assert_eq!(
+            server.emails().len(),
+            if has_begun { 2 } else { 0 },
+            "after {commands} commands"
+        );
         if !was_interrupted {
             assert!(has_begun);
             break;

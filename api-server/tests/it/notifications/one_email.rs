@@ -296,7 +296,8 @@ async fn cancelled_date_names_no_amount_while_the_chargeback_of_other_dates_is_n
     server.cluster.faults.commands_left.store(u64::MAX, Ordering::SeqCst);
 
     let sent = emails_to(server, ALICE).into_iter().map(|email| Part::parse(&email));
-    let cancelled: Vec<_> = sent.filter(|it| it.header("Subject").starts_with("Cancelled")).collect();
+    let cancelled: Vec<_> =
+        sent.filter(|it| it.header("Subject").starts_with("Cancelled")).collect();
     check!(cancelled[0].text(TEXT) => has "Your order shows what you get back", lacks "You get $");
 }
 
@@ -343,7 +344,10 @@ async fn renamed_row_of_a_hall_is_one_email_for_all_dates_of_a_season_ticket() {
     let plan = crate::events::plan_changes::plan("AA", "1,3");
     http!(server, "organiser" PUT "/venues/{venue}/seat-map" with plan => success);
     let open = OperationFilter::default();
-    until("the mailing", async || server.cluster.operations(ShardId(0), &open).await.unwrap().is_empty()).await;
+    until("the mailing", async || {
+        server.cluster.operations(ShardId(0), &open).await.unwrap().is_empty()
+    })
+    .await;
     Box::pin(server.recover()).await;
 
     for (address, seats) in [(ALICE, 3), (BEN, 2), (CY, 1)] {

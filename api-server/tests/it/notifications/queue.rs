@@ -106,8 +106,10 @@ async fn files_of_earlier_releases_stay_until_the_cluster_has_taken_their_emails
     write("torn.json", b"{\"email\":");
     write("0000000000000003-0000000000000004.part", b"\0");
 
-    let content = json!({"email": {"email": {"dedupKey": "b", "to": BEN, "text": LINK}, "seller": null}});
-    let cipher = Cipher::new(&Tokens::new(&SigningKey::from_bytes(&TOKEN_SEED)), "email queue", &[]);
+    let content =
+        json!({"email": {"email": {"dedupKey": "b", "to": BEN, "text": LINK}, "seller": null}});
+    let cipher =
+        Cipher::new(&Tokens::new(&SigningKey::from_bytes(&TOKEN_SEED)), "email queue", &[]);
     let encrypted = cipher.encrypt(content.to_string().into_bytes());
     let file = [&[0][..], &now_ms.to_be_bytes(), &encrypted].concat();
     write("0000000000000001-0000000000000002.queued", &file);

@@ -7,6 +7,7 @@ mod full_disk;
 pub(crate) mod logs;
 mod lost_sales;
 mod metrics;
+mod progress;
 mod restores;
 mod stale_reads;
 mod traces;

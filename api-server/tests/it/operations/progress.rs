@@ -36,7 +36,11 @@ impl Theatre {
     }
 
     /// Stores an operation of Olga's, as a server would have done `age_ms` ago.
-    async fn begin(&self, organisation: Option<OrganisationId>, age_ms: u64) -> (OperationId, Lease) {
+    async fn begin(
+        &self,
+        organisation: Option<OrganisationId>,
+        age_ms: u64,
+    ) -> (OperationId, Lease) {
         let subject = (self.event.slot(), self.event.0);
         let mut operation = draft(subject, request_key(), user_id("olga"), "test", Vec::new());
         (operation.organisation, operation.is_exclusive) = (organisation, false);

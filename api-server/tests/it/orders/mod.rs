@@ -21,3 +21,4 @@ mod search;
 mod seat_history;
 mod stored_moves;
 mod user_bookings;
+mod whole_changes;

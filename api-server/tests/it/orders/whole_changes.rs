@@ -106,7 +106,11 @@ async fn change_of_remaining_dates_is_whole_without_a_repeat_after_a_crash_at_an
             let (states, emails) = if commands == 0 { ("SAAAA", 0) } else { (after, 1) };
             assert_eq!(sold.states(server).await, [states; 3], "{path}, {commands} commands");
             for person in [ALICE, FRIEND] {
-                assert_eq!(emails_to(server, person).len(), emails, "{person}, {commands} commands");
+                assert_eq!(
+                    emails_to(server, person).len(),
+                    emails,
+                    "{person}, {commands} commands"
+                );
             }
             if !was_interrupted {
                 break;
@@ -229,7 +233,10 @@ async fn change_of_remaining_dates_waits_for_the_upgrade_and_that_of_one_date_do
     http!(server, "alice" POST "/tickets/{ticket}/take-back" => success);
 
     assert_eq!(season.states().await, ["AAAAA", "SAAAA", "SAAAA"]);
-    assert_eq!(emails_to(server, FRIEND).concat().matches("Subject: Your ticket was taken").count(), 1);
+    assert_eq!(
+        emails_to(server, FRIEND).concat().matches("Subject: Your ticket was taken").count(),
+        1
+    );
 }
 
 #[tokio::test]
@@ -240,7 +247,10 @@ async fn verdict_on_several_dates_is_whole_and_has_one_email_after_a_crash_at_an
     for event in dates(first, &first.venue().await, 3).await {
         http!(first, "organiser" PUT "/events/{event}/risk" {"lookFrom": 40} => 200);
         let seats = first.seats(&event).await;
-        holds.push(http!(first, "alice" POST "/bookings" {"eventId": event, "seatIds": [seats[0]]} => 201).id());
+        holds.push(
+            http!(first, "alice" POST "/bookings" {"eventId": event, "seatIds": [seats[0]]} => 201)
+                .id(),
+        );
     }
     http!(first, "alice" POST ("/bookings/{}/payment", holds[0])
         {"paymentMethodId": "pm_card_riskLevelElevated", "amount": 240, "withBookingIds": holds[1..]} => 200);
@@ -257,7 +267,8 @@ async fn verdict_on_several_dates_is_whole_and_has_one_email_after_a_crash_at_an
 
             for booking in &holds {
                 let order = http!(server, "organiser" GET "/bookings/{booking}" => 200);
-                let (field, status) = if fine { ("/tickets/0/status", "VALID") } else { ("/status", "REFUNDED") };
+                let (field, status) =
+                    if fine { ("/tickets/0/status", "VALID") } else { ("/status", "REFUNDED") };
                 assert_eq!(order.text_at(field), status, "{commands} commands");
             }
             assert_eq!(emails_to(server, ALICE).len(), 1, "{fine}, {commands} commands");
@@ -315,7 +326,8 @@ async fn desk_sale_whose_reference_reads_like_a_move_is_no_move() {
     let old = server.buy(&server.event().await, "alice").await;
     let event = server.event().await;
     let seats = server.seats(&event).await;
-    let held = http!(server, "organiser" POST "/events/{event}/bookings" {"seatIds": [seats[0]]} => 201);
+    let held =
+        http!(server, "organiser" POST "/events/{event}/bookings" {"seatIds": [seats[0]]} => 201);
     let reference = format!("moved from {}", old.text_at("/bookingReference"));
 
     http!(server, "organiser" POST "/bookings/{held}/confirm-direct"

@@ -478,7 +478,8 @@ async fn owners_hear_of_a_disabled_endpoint_wherever_its_server_stops() {
         let was_interrupted = server.was_interrupted();
         Box::pin(server.recover()).await;
 
-        let is_disabled = hall.ask(Method::GET, &path, "", Value::Null).await.at("/enabled") == false;
+        let is_disabled =
+            hall.ask(Method::GET, &path, "", Value::Null).await.at("/enabled") == false;
         let emails = server.emails().concat().matches("Subject: A webhook is disabled").count();
         assert_eq!(emails, usize::from(is_disabled), "after {commands} commands");
         if !was_interrupted {

@@ -3,6 +3,7 @@
 mod checkout;
 mod holds;
 mod payments;
+mod recovery;
 mod references;
 mod refunds;
 mod repeats;

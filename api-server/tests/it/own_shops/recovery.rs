@@ -119,7 +119,8 @@ async fn refund_of_an_archived_event_is_found() {
 
     server.cluster.advance(ARCHIVE_AFTER_MS + 48 * HOUR_MS);
     let event: EventId = shop.event.parse().unwrap();
-    let is_archived = async || server.cluster.event(event).await.unwrap().value.life.archived_ms > 0;
+    let is_archived =
+        async || server.cluster.event(event).await.unwrap().value.life.archived_ms > 0;
     until("the event is archived", is_archived).await;
 
     http!(server, "sue" POST "/bookings/{sold}/refund" {"reason": "goodwill"} => 200);

@@ -178,7 +178,7 @@ async fn p6_shop_cannot_touch_a_payment_of_the_servers_provider() {
 }
 
 /// The provider of a program on the client crate. It has the name that providers get over HTTP by default.
-struct Namesake;
+pub(super) struct Namesake;
 
 impl Provider for Namesake {
     fn name(&self) -> &'static str {

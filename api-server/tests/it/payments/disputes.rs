@@ -141,7 +141,9 @@ async fn dispute_of_a_partly_refunded_charge_voids_the_rest_even_if_it_is_partly
     let paid = Paid::order().await;
     http!(paid.server, "organiser" POST ("/bookings/{}/refund", paid.bookings[0]) {"places": [0], "reason": "ill"} => 200);
 
-    for (moved, taken) in [(&[-16_000][..], 16_000), (&[-16_000], 16_000), (&[-16_000, 8_000], 8_000)] {
+    for (moved, taken) in
+        [(&[-16_000][..], 16_000), (&[-16_000], 16_000), (&[-16_000, 8_000], 8_000)]
+    {
         paid.report("dp_1", moved).await;
         paid.expect(taken, "VOID").await;
     }

@@ -10,7 +10,7 @@ use api_app::app::fleet::assignment::Roster;
 use api_app::money::payment::reconcile::{Reconciler, STALE_AFTER};
 use api_app::money::payment::{after_restore, lost_sales};
 use api_app::orders::moves::repair;
-use api_app::orders::{pending_changes, personal_data};
+use api_app::orders::personal_data;
 use api_payments::circuit_breaker::CircuitBreaker;
 use api_payments::provider::{Activity, Answer, Error, Intent, NewIntent, NewRefund, Provider};
 use api_payments::routed::Routed;
@@ -607,7 +607,7 @@ async fn work_after_a_restore_is_left_to_the_server_that_reconciles_the_first_sh
     let (app, stop) = (&server.app, CancellationToken::new());
     tokio::spawn(lost_sales::run(app.clone(), stop.clone()));
     tokio::spawn(after_restore::run(app.clone(), repair::check_for_search, stop.clone()));
-    tokio::spawn(pending_changes::run(app, &stop));
+    tokio::spawn(api_app::operations::run(app, &stop));
     let repairing = tokio::spawn(repair::run(app.clone(), stop.clone()));
     sleep(SETTLING).await;
 

@@ -195,7 +195,9 @@ async fn p6_comparison_does_the_work_of_webhooks_that_never_came() {
     assert_eq!(listed(server).await, [(Charge, 7_000, Open)]);
 
     let waiting = idle_comparison(server).await;
-    assert!(!waiting.is_overdue(time::now_ms() + 23 * 3_600_000) && waiting.standing.failure.is_empty());
+    assert!(
+        !waiting.is_overdue(time::now_ms() + 23 * 3_600_000) && waiting.standing.failure.is_empty()
+    );
 }
 
 #[tokio::test]
@@ -274,7 +276,10 @@ async fn comparison_reads_all_pages_of_paypals_disputes_and_transactions() {
     assert_eq!(listed(&server).await, [(Refund, 2_000, Open)]);
 
     fake.forbid_disputes(false);
-    fake.set_dispute("50.00", json!({"status": "UNDER_REVIEW", "dispute_life_cycle_stage": "CHARGEBACK"}));
+    fake.set_dispute(
+        "50.00",
+        json!({"status": "UNDER_REVIEW", "dispute_life_cycle_stage": "CHARGEBACK"}),
+    );
     compare(&server).await;
     http!(server, "organiser" GET "/bookings/{booking}" => .chargebacks len 1);
     assert_eq!(fake.account(&booking).await.refunded, 2_000);

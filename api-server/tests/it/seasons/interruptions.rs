@@ -99,10 +99,12 @@ async fn seat_that_a_buyer_takes_during_a_change_leaves_the_old_one_on_all_dates
         http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat(1)]});
         let was_interrupted = server.was_interrupted();
 
-        let rival = http!(server.sibling(), "dee" POST "/bookings" {"eventId": last, "seatIds": [wanted]});
+        let rival =
+            http!(server.sibling(), "dee" POST "/bookings" {"eventId": last, "seatIds": [wanted]});
         Box::pin(server.recover()).await;
 
-        let owed = if rival.status.is_success() { ["ARAAA", "ARAAA", "RRAAA"] } else { ["RBAAA"; 3] };
+        let owed =
+            if rival.status.is_success() { ["ARAAA", "ARAAA", "RRAAA"] } else { ["RBAAA"; 3] };
         assert_eq!(season.on(server).states().await, owed, "after {commands} commands");
         check!(pay(server, &token, 100.0).await => 200);
         if !was_interrupted {
@@ -131,7 +133,8 @@ async fn p11_cluster_begins_no_payment_while_a_renewal_is_being_changed() {
     };
     let payment = async {
         gate.stopped().await;
-        let refusal = inventory.begin_order(lead, &shares, CLUSTER, request_key()).await.unwrap_err();
+        let refusal =
+            inventory.begin_order(lead, &shares, CLUSTER, request_key()).await.unwrap_err();
         assert_eq!(refusal.code(), Some(ErrorCode::BookingStateConflict));
         gate.open();
     };
@@ -146,7 +149,8 @@ async fn withdrawal_frees_all_dates() {
     let season = Season::open(server).await;
     let (_, path) = offer_to_ann(&season, &[1]).await;
 
-    let request = async |season: &Season<'_>| http!(season.server, "organiser" DELETE "{path}/season");
+    let request =
+        async |season: &Season<'_>| http!(season.server, "organiser" DELETE "{path}/season");
     let check = async |season: &Season<'_>, has_begun: bool| {
         assert_eq!(season.states().await, [if has_begun { "BAAAA" } else { "RAAAA" }; 3]);
     };
@@ -160,9 +164,7 @@ async fn extension_of_all_renewals_reaches_all_dates_with_one_email() {
     offer_to_ann(&season, &[1]).await;
     let later = in_days(server, 12);
 
-    let request = async |season: &Season<'_>| {
-        http!(season.server, "organiser" PATCH ("/seasons/{}/renewals", season.id) {"renewUntil": later})
-    };
+    let request = async |season: &Season<'_>| http!(season.server, "organiser" PATCH ("/seasons/{}/renewals", season.id) {"renewUntil": later});
     let check = async |season: &Season<'_>, has_begun: bool| {
         assert_eq!(count_emails(season.server, "Your renewal has changed"), usize::from(has_begun));
         season.server.cluster.advance(11 * DAY_MS);
@@ -200,7 +202,8 @@ async fn new_season_exists_with_its_kept_seats_or_not_at_all() {
     new["keepUntil"] = json!(in_days(server, 20));
     let season = Season { server, id: String::new(), events };
 
-    let request = async |season: &Season<'_>| http!(season.server, "organiser" POST "/seasons" with new);
+    let request =
+        async |season: &Season<'_>| http!(season.server, "organiser" POST "/seasons" with new);
     let check = async |season: &Season<'_>, has_begun: bool| {
         assert_eq!(season.states().await, [if has_begun { "BBBBB" } else { "AAAAA" }; 2]);
         let listed = http!(season.server, "organiser" GET "/seasons" => 200);

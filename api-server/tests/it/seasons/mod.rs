@@ -7,6 +7,7 @@ pub(crate) mod concessions;
 mod ended_sales;
 mod hall_changes;
 mod incomplete_renewals;
+mod interruptions;
 mod long_lists;
 mod new_codes;
 mod operations;

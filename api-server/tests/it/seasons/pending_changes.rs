@@ -108,7 +108,8 @@ async fn correction_that_an_earlier_release_has_left_is_finished_before_and_afte
 
         let mut change = PendingChange::new(ids[0], 7, request_key(), ids[2], UserId(9));
         (change.old_buyer, change.new_buyer) = (Some(buyer(FIRST)), Some(buyer(SECOND)));
-        change.targets = ids.iter().map(|&id| ChangeTarget::new(id, ChangeAction::SetBuyer)).collect();
+        change.targets =
+            ids.iter().map(|&id| ChangeTarget::new(id, ChangeAction::SetBuyer)).collect();
         old.cluster.begin_change(ids[0], 0, change, CLUSTER, request_key()).await.unwrap();
         if is_finalised {
             old.cluster.finalize().await;
@@ -155,7 +156,10 @@ async fn program_cannot_change_the_buyer_or_the_card_of_one_date() {
     let answers = [
         client.set_buyer(id, Some(buyer(SECOND)), CLUSTER).await.map(drop),
         client.correct_buyer(id, buyer(FIRST), recall, CLUSTER, request_key()).await.map(drop),
-        client.transfer_ticket(id, 0, version, order.user, order.user, request_key()).await.map(drop),
+        client
+            .transfer_ticket(id, 0, version, order.user, order.user, request_key())
+            .await
+            .map(drop),
     ];
 
     for answer in answers {
@@ -211,7 +215,10 @@ async fn repair_of_a_corrected_name_or_an_erasure_keeps_the_codes() {
         repair(server).await;
 
         for id in ids(&dates) {
-            assert_eq!(server.cluster.booking_now(id).await.extras.buyer.as_deref(), wanted.as_ref());
+            assert_eq!(
+                server.cluster.booking_now(id).await.extras.buyer.as_deref(),
+                wanted.as_ref()
+            );
         }
         check!(scan(server, order.text_at("/tickets/0/code")).await => 200);
     }

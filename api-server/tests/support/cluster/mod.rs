@@ -30,6 +30,7 @@ use rowlock_testkit::node::{ADDRESS, LocalNode};
 pub(crate) use self::transport::{BEHIND_MS, Faults, PANIC};
 use self::transport::{FaultyTransport, RETRY_MAX};
 use crate::crash_points::CrashPoint;
+use crate::support::recovery::Switch;
 
 /// Cheap to clone; all clones share one inventory. Used as a client, it is not affected by faults.
 #[derive(Clone, Debug)]
@@ -103,7 +104,12 @@ impl Cluster {
 
     /// Returns the client by which a server reaches the cluster.
     pub(crate) fn server_client(&self) -> Client {
-        client(Arc::new(FaultyTransport::new(self.clone())))
+        self.switched_client(Arc::default())
+    }
+
+    /// The same, for a server that `switch` can stop.
+    pub(crate) fn switched_client(&self, switch: Arc<Switch>) -> Client {
+        client(Arc::new(FaultyTransport::new(self.clone(), switch)))
     }
 
     pub(crate) fn clock_ms(&self) -> u64 {
@@ -141,6 +147,10 @@ impl Cluster {
     /// Returns the revision of the last change.
     pub(crate) async fn revision(&self) -> u64 {
         self.read(State::revision).await
+    }
+
+    pub(crate) async fn revision_of(&self, shard: ShardId) -> u64 {
+        self.site.state_of(shard).await.read(State::revision).unwrap()
     }
 
     /// All changes after a revision.

@@ -19,6 +19,7 @@ use tokio::sync::oneshot;
 
 use super::Cluster;
 use crate::crash_points::CrashPoint;
+use crate::support::recovery::Switch;
 
 /// Message of a panic: words such as only a user knows.
 pub(crate) const PANIC: &str = "opensesame, said ann@example.org";
@@ -202,6 +203,7 @@ struct Lists {
 #[derive(Debug)]
 pub(super) struct FaultyTransport {
     cluster: Cluster,
+    switch: Arc<Switch>,
     lists: tokio::sync::Mutex<Lists>,
 }
 
@@ -280,9 +282,9 @@ fn unavailable() -> v1::Answer {
 }
 
 impl FaultyTransport {
-    pub(super) fn new(cluster: Cluster) -> Self {
+    pub(super) fn new(cluster: Cluster, switch: Arc<Switch>) -> Self {
         let lists = Lists { lists: UserLists::new(cluster.client.clone()), revision: 0 };
-        Self { cluster, lists: tokio::sync::Mutex::new(lists) }
+        Self { cluster, switch, lists: tokio::sync::Mutex::new(lists) }
     }
 
     async fn pass_gate(&self) {
@@ -305,7 +307,8 @@ impl FaultyTransport {
 
     async fn forward(&self, call: v1::Call) -> Result<v1::Answer, Broken> {
         let Some(body) = &call.body else { return Err(Broken::Unsent) };
-        if self.cluster.faults.prevents(body) {
+        let is_stopped = matches!(body, Body::Command(_)) && !self.switch.admit_command();
+        if is_stopped || self.cluster.faults.prevents(body) {
             return Ok(unavailable());
         }
         if let Some(follower) = self.cluster.faults.follower_for(body) {

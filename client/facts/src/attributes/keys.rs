@@ -271,6 +271,9 @@ table! {
         /// The subscriber's `reference` in the list that was offered.
         REFERENCE: Key<String> = ("reference", plain()), WithBuyer, NotCopied, Unchanged,
             "c-17".into() => "reference=c-17";
+        /// The renewal was declined or withdrawn. A cancellation releases its holds too, so they can't always tell.
+        DECLINED: Key<()> = ("declined", TRUE), Kept, NotCopied, Unchanged,
+            () => "declined=true";
         /// Staff have ended the renewal.
         WITHDRAWN: Key<()> = ("withdrawn", TRUE), Kept, NotCopied, Unchanged,
             () => "withdrawn=true";
@@ -317,6 +320,9 @@ table! {
         /// The price of all dates in minor units, by category.
         PRICES: Key<Vec<u64>> = ("prices", list()), Kept, NotCopied, Unchanged,
             vec![18_000, 0, 9_000] => "prices=18000 0 9000";
+        /// An operation is deleting the season, so none of its tickets may be held or paid.
+        BEING_DELETED: Key<()> = ("being-deleted", TRUE), Kept, NotCopied, Unchanged,
+            () => "being-deleted=true";
         /// The number of days before a renewal's deadline at which its subscriber is reminded.
         REMIND_DAYS: Key<u32> = ("remind-days", plain()), Kept, NotCopied, Unchanged,
             3 => "remind-days=3";

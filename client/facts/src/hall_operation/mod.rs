@@ -166,7 +166,10 @@ pub struct Context<'a> {
 #[derive(Debug)]
 pub enum Step {
     /// The state must be stored before the next step. The numbers count dates.
-    Continue { done: u32, total: u32 },
+    Continue {
+        done: u32,
+        total: u32,
+    },
     Finished(Outcome),
 }
 
@@ -182,7 +185,11 @@ pub fn fingerprint(edited: SeatMapHash, renames: &Renames) -> u64 {
 }
 
 /// Returns the events that a change of their hall may reach, in order of time. It reads all events of the cluster.
-pub async fn coming_dates(client: &Client, hall: VenueId, now_ms: u64) -> Result<Vec<Event>, Error> {
+pub async fn coming_dates(
+    client: &Client,
+    hall: VenueId,
+    now_ms: u64,
+) -> Result<Vec<Event>, Error> {
     let mut dates = client.events().await?;
     dates.retain(|date| {
         let is_over = date.state == EventState::Cancelled || date.life.archived_ms != 0;
@@ -193,7 +200,13 @@ pub async fn coming_dates(client: &Client, hall: VenueId, now_ms: u64) -> Result
 }
 
 fn refusal(code: ErrorCode, detail: &str) -> Error {
-    Error::Refused(Refusal { code, seats: Vec::new(), limit: 0, detail: detail.to_owned(), at: None })
+    Error::Refused(Refusal {
+        code,
+        seats: Vec::new(),
+        limit: 0,
+        detail: detail.to_owned(),
+        at: None,
+    })
 }
 
 fn unmatched(errors: &PlanErrors) -> Error {
@@ -319,7 +332,8 @@ impl Goal {
 
     async fn read_map(&self, client: &Client, map: [u8; 32]) -> Result<SeatMap, Error> {
         let bytes = client.seat_map(self.hall().slot(), SeatMapHash(map)).await?;
-        SeatMap::decode(&bytes).map_err(|error| refusal(ErrorCode::SeatMapInvalid, &error.to_string()))
+        SeatMap::decode(&bytes)
+            .map_err(|error| refusal(ErrorCode::SeatMapInvalid, &error.to_string()))
     }
 
     /// Stores the map of [`State::after`].
@@ -335,7 +349,12 @@ impl Goal {
     }
 
     /// Prepares the change of a date, or makes the one that is prepared.
-    async fn visit(&self, id: EventId, state: &mut State, context: Context<'_>) -> Result<(), Error> {
+    async fn visit(
+        &self,
+        id: EventId,
+        state: &mut State,
+        context: Context<'_>,
+    ) -> Result<(), Error> {
         let date = Date {
             id,
             context,
@@ -489,7 +508,8 @@ impl Date<'_> {
 
         let to = client.put_seat_map(self.id.slot(), &encode(&preview.change.map)?, user).await?;
         let needs_record = self.after.is_some()
-            && Box::pin(self.history.prepare_date(client, &date, user.into(), request_key())).await?;
+            && Box::pin(self.history.prepare_date(client, &date, user.into(), request_key()))
+                .await?;
         let key = self.context.plan_key.unwrap_or_else(request_key).0;
         Ok(Some(DateChange { from: date.spec.map.0, to: to.0, needs_record, key }))
     }
@@ -515,7 +535,10 @@ impl Date<'_> {
                     Box::pin(client.change_plan(&preview, user, RequestKey(key))).await?;
                 }
                 Checked::Closed => return Ok(()),
-                Checked::Previewed(..) | Checked::Done | Checked::OwnPlan | Checked::Unmatched(_) => {
+                Checked::Previewed(..)
+                | Checked::Done
+                | Checked::OwnPlan
+                | Checked::Unmatched(_) => {
                     return Err(changed_separately());
                 }
             }

@@ -94,7 +94,8 @@ impl Plans {
         current: SeatMap,
     ) -> Result<Result<PlanChange, PlanErrors>, Error> {
         let plans = Arc::clone(self);
-        run_blocking(move || PlanChange::between(&current, &plans.edited, &Renames::default())).await
+        run_blocking(move || PlanChange::between(&current, &plans.edited, &Renames::default()))
+            .await
     }
 
     /// Matches the edited plan with that of the hall.

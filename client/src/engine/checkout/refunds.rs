@@ -234,7 +234,8 @@ impl Checkout {
             return Ok(Some(self.order.clone()));
         }
 
-        let orders = Box::pin(orders_from(self.order.details.ledger.charged_for, &self.order)).await?;
+        let orders =
+            Box::pin(orders_from(self.order.details.ledger.charged_for, &self.order)).await?;
         Ok(orders.into_iter().find(|order| order.id == refund.order))
     }
 

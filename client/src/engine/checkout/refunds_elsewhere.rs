@@ -56,7 +56,8 @@ impl Account {
         waiting.sort_unstable();
 
         let waiting = waiting.into_iter();
-        let waiting = waiting.map(|(_, order, number, amount)| (RefundId { order, number }, amount));
+        let waiting =
+            waiting.map(|(_, order, number, amount)| (RefundId { order, number }, amount));
         Self { made, used, waiting: waiting.collect() }
     }
 }

@@ -116,6 +116,12 @@ fn is_listed(order: &Order) -> bool {
         || order.ledger.season.as_ref().is_some_and(|date| date.renewal && date.lead.is_none())
 }
 
+/// True for a customer's hold whose payment has failed. It is never collected, since the money may still arrive, so an
+/// erasure must be able to find it. Its rows are hidden, which also exempts them from the limit of unpaid rows.
+fn is_kept_hold(order: &Order) -> bool {
+    !is_listed(order) && !order.desk && order.attempt > 0
+}
+
 /// Returns listings that hide the rows of those `ids` whose sale a restore has lost. Rows can't be deleted.
 fn lost_sales(
     ids: &[BookingId],
@@ -170,7 +176,8 @@ impl UserLists {
     ) -> Result<(), Error> {
         let revision = found.at.revision;
         let mut by_shard: BTreeMap<ShardId, Vec<Listing>> = BTreeMap::new();
-        let listed = Vec::from_iter(found.value.iter().filter(|booking| is_listed(booking)));
+        let listed =
+            Vec::from_iter(found.value.iter().filter(|it| is_listed(it) || is_kept_hold(it)));
         // Guests, and buyers at the desk, find the booking by their email address.
         let addresses: BTreeSet<&str> = listed.iter().copied().filter_map(buyer_email).collect();
         let calls = Vec::from_iter(addresses.iter().map(|it| self.client.guest_or_new(it).boxed()));
@@ -183,8 +190,12 @@ impl UserLists {
                 let bought = told.iter().find(|listing| listing.buyer).cloned();
                 told.extend(bought.map(|bought| Listing { user: guest, ..bought }));
             }
-            // Only the address has a use for the row of an unpaid renewal.
-            if !booking.state.was_paid() {
+            if is_kept_hold(booking) {
+                for hidden in &mut told {
+                    (hidden.buyer, hidden.total) = (false, 0);
+                }
+            } else if !booking.state.was_paid() {
+                // Only the address has a use for the row of an unpaid renewal.
                 told.retain(|listing| listing.user != booking.user);
             }
             // A desk sale is not the clerk's purchase. The row is hidden rather than left out, so that it replaces a

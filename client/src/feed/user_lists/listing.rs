@@ -14,6 +14,7 @@ use crate::model::types::{Booking, BookingState, Change, ChangeKind, SeatsReturn
 pub fn touched(change: &Change, out: &mut BTreeMap<BookingId, BTreeSet<UserId>>) {
     match &change.kind {
         ChangeKind::SeatsSold { booking, .. }
+        | ChangeKind::PaymentFailed { booking, .. }
         | ChangeKind::RefundOwed { booking, .. }
         | ChangeKind::PlacesRefunded { booking, .. }
         | ChangeKind::Money { booking, .. } => {
@@ -35,7 +36,6 @@ pub fn touched(change: &Change, out: &mut BTreeMap<BookingId, BTreeSet<UserId>>)
         | ChangeKind::PlacesChanged { .. }
         | ChangeKind::HoldsExpired(_)
         | ChangeKind::PaymentStarted { .. }
-        | ChangeKind::PaymentFailed { .. }
         | ChangeKind::EventChanged { .. }
         | ChangeKind::IntentAttached { .. }
         | ChangeKind::VenuePut { .. }

@@ -168,6 +168,31 @@ impl Client {
         }
     }
 
+    /// Returns the bookings of a user, or of the user of an address, that were unpaid when they were listed. They include
+    /// all holds whose payment has failed, which no list shows. Read each booking to learn its present state.
+    #[doc(hidden)]
+    pub async fn unpaid_bookings(&self, user: UserId) -> Result<Vec<BookingId>, Error> {
+        let (mut unpaid, mut after) = (Vec::new(), None::<ListingAge>);
+        loop {
+            let ask = v1::GetUserList {
+                user: user.into_wire(),
+                after: after.into_wire(),
+                limit: PAGE_MAX,
+                with_hidden: true,
+                ..Default::default()
+            };
+            let found = self.read(user.slot(), Query::GetUserList(ask), case!(Found::UserList));
+            let rows: Answered<merge::Kept> = found.await?;
+
+            let merge::Kept { items, more, .. } = rows.value;
+            after = items.last().map(Listing::age).filter(|_| more);
+            unpaid.extend(items.iter().filter(|row| !row.state.was_paid()).map(|row| row.booking));
+            if after.is_none() {
+                return Ok(unpaid);
+            }
+        }
+    }
+
     /// Returns a page of the rows in the user's own shard.
     async fn kept_rows(
         &self,

@@ -280,7 +280,8 @@ impl Facts {
             overdue_operations(&map, &earlier, millis_of(now))
         );
 
-        let facts = Self { overdue_operations, ..Box::pin(Self::after(earlier, target, map)).await };
+        let facts =
+            Self { overdue_operations, ..Box::pin(Self::after(earlier, target, map)).await };
         if api_servers::list(&facts).iter().all(|server| server.unreached_nodes.is_empty()) {
             return Ok(facts);
         }

@@ -22,7 +22,8 @@ fn id(number: usize) -> BookingId {
 fn payment(dates: &[Date]) -> v1::SharesReply {
     let mut members = vec![PurchaseMember::default(); dates.len()];
     for (number, &date) in dates.iter().enumerate() {
-        let part = |amount, is_reversed| ChargebackPart { reference: "arn".into(), amount, is_reversed };
+        let part =
+            |amount, is_reversed| ChargebackPart { reference: "arn".into(), amount, is_reversed };
         members[number].booking = id(number).into_wire();
         match date {
             Standing(amount) => members[number].chargebacks.push(part(amount, false)),

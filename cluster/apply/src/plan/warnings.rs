@@ -71,8 +71,9 @@ pub(super) fn all(facts: &Facts, members: &Members, steps: &[Step]) -> Vec<Strin
 /// Lists the changes that work now, and that the new API servers will refuse until the upgrade is finalised.
 fn of_waiting_changes(facts: &Facts, steps: &[Step]) -> Option<String> {
     // No node answers if the cluster was stopped for the upgrade, so its data has to show the version.
-    let has_older_data =
-        |found: &Found| found.data.is_some() && found.data_version < ClusterVersion::NEWEST.number();
+    let has_older_data = |found: &Found| {
+        found.data.is_some() && found.data_version < ClusterVersion::NEWEST.number()
+    };
     let is_unfinalized = match &facts.cluster {
         Some(cluster) => cluster.is_unfinalized,
         None => facts.reached().any(|(_, found)| has_older_data(found)),

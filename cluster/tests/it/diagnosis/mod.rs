@@ -9,6 +9,7 @@ mod facts;
 mod findings;
 mod load;
 mod metrics;
+mod operations;
 mod stalled_archives;
 
 use rowlock_cluster_admin::diagnosis::printable;

@@ -82,7 +82,11 @@ impl Goal {
 /// Returns a number that grows with each recorded step.
 fn progress(operation: &Operation) -> u32 {
     let standing = &operation.standing;
-    if standing.is_finished { u32::MAX } else { u32::from(!standing.state.is_empty()) + standing.done }
+    if standing.is_finished {
+        u32::MAX
+    } else {
+        u32::from(!standing.state.is_empty()) + standing.done
+    }
 }
 
 /// The writes that the cluster has acknowledged to any runner.
@@ -131,7 +135,8 @@ impl Run<'_> {
         let (subject, key) = (self.dates[0], RequestKey(self.runner.id()));
         let mut goal = Goal { first_seat: number * SEATS_PER_REQUEST, may_refuse: true };
         loop {
-            let draft = operations::draft((subject.slot(), subject.0), key, STAFF, KIND, goal.encode());
+            let draft =
+                operations::draft((subject.slot(), subject.0), key, STAFF, KIND, goal.encode());
             let lease = Box::pin(self.begin(&draft)).await?;
 
             let (own, other) = Box::pin(join(self.attend(lease), self.finish(draft.id))).await;
@@ -167,7 +172,8 @@ impl Run<'_> {
     }
 
     async fn open_operation(&self) -> Result<Option<OperationId>, Stop> {
-        let filter = OperationFilter { subject: Some(self.dates[0].0), ..OperationFilter::default() };
+        let filter =
+            OperationFilter { subject: Some(self.dates[0].0), ..OperationFilter::default() };
         let open = ask(|| self.client.operations(self.shard(), &filter)).await?;
 
         expect("open operations of one subject", open.len().min(1), open.len())?;
@@ -238,7 +244,8 @@ impl Run<'_> {
             if goal.may_refuse && self.is_one_in(3) {
                 return Ok(lease.refuse(Vec::new()).await);
             }
-            let offset = u8::try_from(self.draw_below(SEATS_PER_REQUEST.into())).expect("few seats");
+            let offset =
+                u8::try_from(self.draw_below(SEATS_PER_REQUEST.into())).expect("few seats");
             return Ok(lease.save(vec![goal.first_seat + offset], 0, total).await);
         };
         let Some(&date) = self.dates.get(done as usize) else {
@@ -257,11 +264,19 @@ impl Run<'_> {
 
         let furthest = acknowledged.progress.entry(operation.nonce).or_default();
         *furthest = progress(operation).max(*furthest);
-        expect("only write after a token", acknowledged.replaced_tokens.insert(replaced_token), true)
+        expect(
+            "only write after a token",
+            acknowledged.replaced_tokens.insert(replaced_token),
+            true,
+        )
     }
 }
 
 /// A write may find another runner's token, or get no answer. Any other refusal is a finding.
 fn require_lost_lease(error: Error) -> Result<(), Stop> {
-    if is_fenced(&error) || !matches!(error, Error::Refused(_)) { Ok(()) } else { Err(error.into()) }
+    if is_fenced(&error) || !matches!(error, Error::Refused(_)) {
+        Ok(())
+    } else {
+        Err(error.into())
+    }
 }

@@ -157,8 +157,9 @@ async fn reserve(runner: &Runner, client: &Client) -> Result<(), Stop> {
 
     let reservation = Reservation { id: runner.id(), begun_ms: until_ms - HOLD_TTL_MS };
     let wanted = WantedPlaces { seats: vec![1], ..WantedPlaces::default() };
-    let reserve =
-        || runner.send(|key| client.reserve_places(lead, reservation, wanted.clone(), CLUSTER, key));
+    let reserve = || {
+        runner.send(|key| client.reserve_places(lead, reservation, wanted.clone(), CLUSTER, key))
+    };
     let take_seat = || runner.send(|key| client.hold(event, &[1], rival, key));
     reserve().await?;
     refused(take_seat().await, ErrorCode::SeatTaken)?;

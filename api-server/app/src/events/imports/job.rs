@@ -85,7 +85,8 @@ impl Job<'_> {
         for (number, drafts) in split(drafts).into_iter().enumerate() {
             let positions = Vec::from_iter(drafts.iter().map(|(position, _)| *position));
             let goal = ImportEvents { import: self.call.request.id(), options, drafts };
-            let mut results = batch::perform(self.call, fingerprint(&(body, options, number)), goal).await?;
+            let mut results =
+                batch::perform(self.call, fingerprint(&(body, options, number)), goal).await?;
 
             for position in positions {
                 answers[position] = ImportedEvent::of(results.take(&position.to_string())?);
@@ -133,7 +134,8 @@ impl ImportEvents {
         let result = EventResult::of(id, effect);
         if self.options.publishes
             && is_draft
-            && let Err(error) = run.app.inventory.publish_event(id, run.by, run.request.step_key()).await
+            && let Err(error) =
+                run.app.inventory.publish_event(id, run.by, run.request.step_key()).await
         {
             return result.with_refusal(Problem::of_event(error, id));
         }
@@ -162,7 +164,9 @@ impl ImportEvents {
         match Box::pin(draft.create_whole(run)).await {
             Ok(()) => Ok((Effect::Created, true)),
             // Another import of the same line was faster.
-            Err(problem) if self.options.is_table && problem.code() == ErrorCode::IdempotencyKeyReused => {
+            Err(problem)
+                if self.options.is_table && problem.code() == ErrorCode::IdempotencyKeyReused =>
+            {
                 Ok((Effect::Exists, true))
             }
             Err(problem) => Err(problem),

@@ -65,7 +65,8 @@ pub async fn import(
     };
     let lines = Vec::from_iter(table.events.iter().map(line_of));
     let reader = &Reader { job, shared: &shared, fingerprint };
-    let checks = (0_usize..).zip(table.events).map(|(number, event)| reader.check_line(number, event));
+    let checks =
+        (0_usize..).zip(table.events).map(|(number, event)| reader.check_line(number, event));
     let checked = stream::iter(checks).buffered(CONCURRENT_CHECKS_MAX).try_collect().await?;
 
     let options = job::Options { publishes: shared.publish, is_table: true };
@@ -198,7 +199,11 @@ impl Reader<'_> {
 
         if is_dry_run {
             let preview = ImportedEvent::preview(&spec, &shared.layout);
-            return Ok(Checked::answered(if is_existing { preview.existing_as(id) } else { preview }));
+            return Ok(Checked::answered(if is_existing {
+                preview.existing_as(id)
+            } else {
+                preview
+            }));
         }
         let key = request.for_part(number).with_body(&self.fingerprint).key();
         Ok(Checked::Accepted(Box::new(Draft::new(id, key, spec, None))))

@@ -110,7 +110,8 @@ impl Worker {
         }
 
         for entry in &others {
-            if entry.kind == MoneyKind::Refund && self.tried.insert((entry.number, entry.changed_ms))
+            if entry.kind == MoneyKind::Refund
+                && self.tried.insert((entry.number, entry.changed_ms))
             {
                 Box::pin(self.compare_refund(app, entry)).await?;
             }

@@ -295,7 +295,8 @@ async fn handle_failed_refund(
     refund: &str,
     source: Source,
 ) -> Result<(), Problem> {
-    let Some((charge, failed)) = confirm_failure(app, &booking.intent, refund, source).await? else {
+    let Some((charge, failed)) = confirm_failure(app, &booking.intent, refund, source).await?
+    else {
         return Ok(());
     };
 

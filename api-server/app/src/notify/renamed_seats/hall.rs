@@ -216,7 +216,8 @@ impl Mailing {
         if has_links(&order, &order.ledger) {
             orders = Box::pin(purchases::of(app, order)).await?.bookings().cloned().collect();
         }
-        orders.sort_by_key(|order| (self.dates.get(&order.event).copied(), order.id.locator().seq()));
+        orders
+            .sort_by_key(|order| (self.dates.get(&order.event).copied(), order.id.locator().seq()));
 
         let mut notices_to = BTreeMap::<String, Vec<Notice>>::new();
         for order in &orders {

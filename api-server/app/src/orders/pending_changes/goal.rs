@@ -173,7 +173,8 @@ impl ChangePurchase {
             }
 
             let buyers = order.extras.buyer.as_deref().zip(change.new_buyer.as_ref());
-            let is_same = buyers.is_some_and(|(old, new)| old.name == new.name && old.email == new.email);
+            let is_same =
+                buyers.is_some_and(|(old, new)| old.name == new.name && old.email == new.email);
             if action == ChangeAction::Erase || (action.sets_buyer() && !is_same) {
                 Box::pin(personal_data::forget_replaced_offers(app, order)).await?;
             }
@@ -187,7 +188,9 @@ impl ChangePurchase {
 
         let unpaid = purchase::apply(app, purchase.change_unpaid(plan), key).await;
         match unpaid.check() {
-            Err(problem) if unpaid.outcomes.is_empty() => return Next::refused_unless_outage(problem),
+            Err(problem) if unpaid.outcomes.is_empty() => {
+                return Next::refused_unless_outage(problem);
+            }
             checked => checked?,
         }
 

@@ -132,7 +132,8 @@ pub(super) async fn earlier(
         return Ok(Some(Outcome::default()));
     }
 
-    let found = operations::earlier::<ChangePurchase>(app, purchase.root().id.into(), key, 0).await?;
+    let found =
+        operations::earlier::<ChangePurchase>(app, purchase.root().id.into(), key, 0).await?;
     Ok(found.or_else(|| app.is_replay().then(Outcome::default)))
 }
 
@@ -179,7 +180,9 @@ pub(crate) async fn repair_if_divided(app: &App, purchase: &Purchase) -> Result<
     }
 
     let current = Box::pin(current_purchase(app, purchase.named().clone())).await;
-    current.map(drop).map_err(|problem| Error::Unavailable { reason: problem.code().as_str().to_owned() })
+    current
+        .map(drop)
+        .map_err(|problem| Error::Unavailable { reason: problem.code().as_str().to_owned() })
 }
 
 /// Returns false if the purchase stays divided.

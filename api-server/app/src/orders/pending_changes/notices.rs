@@ -199,8 +199,12 @@ impl<'a> Changed<'a> {
 
     /// The codes and links that the lost change had sent for the repaired dates are not valid.
     async fn send_repaired_tickets(&self, app: &App) -> Result<(), Problem> {
-        let is_outdated = matches!(self.action, ChangeAction::NewCodes | ChangeAction::SetBuyerAndRenew)
-            || self.named.and_then(|named| buyer_email(named)).is_some_and(|now| Some(now) != self.old_address);
+        let is_outdated =
+            matches!(self.action, ChangeAction::NewCodes | ChangeAction::SetBuyerAndRenew)
+                || self
+                    .named
+                    .and_then(|named| buyer_email(named))
+                    .is_some_and(|now| Some(now) != self.old_address);
         match self.sold().next_back().filter(|_| is_outdated) {
             Some(date) => notify::purchases::send_tickets(app, date.id, self.key).await,
             None => Ok(()),
@@ -229,7 +233,8 @@ impl<'a> Changed<'a> {
         let mut dates = Vec::new();
         for booking in Vec::from_iter(self.sold()) {
             let sent = Ticket::as_stored(booking).filter(|ticket| !ticket.is_with_buyer());
-            let places: Vec<u32> = sent.filter_map(|it| Code::of(&it)).map(|code| code.place).collect();
+            let places: Vec<u32> =
+                sent.filter_map(|it| Code::of(&it)).map(|code| code.place).collect();
 
             // Their codes stay as they are until the upgrade is finalised.
             if !places.is_empty()
@@ -316,7 +321,11 @@ async fn send_new_link(app: &App, order: &StoredOrder) -> Result<(), Problem> {
                 Block::Button(t!("View your order"), format!("{}/orders/{token}", brand.base_url)),
             ];
             let subject = format!("{heading}: {}", event.spec.name);
-            email_body::write(Email { to, subject, ..Email::default() }, &blocks, ("", &brand, None))
+            email_body::write(
+                Email { to, subject, ..Email::default() },
+                &blocks,
+                ("", &brand, None),
+            )
         });
         app.email_queue.submit_for(&app.inventory, None, email).await
     };

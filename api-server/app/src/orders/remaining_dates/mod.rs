@@ -2,8 +2,8 @@
 //!
 //! Owns: the dates that such a change concerns, and its outcome. `api_domain::purchase` decides the commands.
 //!
-//! Scans, moves and changes of one date don't wait for the operation. A date that they change after its decision is left
-//! as it is, and named in the outcome.
+//! Scans don't wait for the operation, nor do requests that were under way when it began. A date that they change after
+//! its decision is left as it is, and named in the outcome.
 
 pub(crate) mod refund;
 pub(crate) mod reseat;
@@ -162,7 +162,8 @@ async fn find_dates(
             }
         }
 
-        let date = ScopedDate { booking: member.id.0, seats: (!seats.is_empty()).then_some(own_seats) };
+        let date =
+            ScopedDate { booking: member.id.0, seats: (!seats.is_empty()).then_some(own_seats) };
         dates.push(Box::pin(date.load(app, found)).await?);
         scoped.push(date);
     }

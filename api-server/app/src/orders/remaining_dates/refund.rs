@@ -64,7 +64,8 @@ pub async fn refund(
     let (id, now_ms) = (named.value.id, time::now(named.at).ms());
 
     let request = RefundRequest::of(&order);
-    let earlier = earlier_outcome::<RefundDates>(call, &named.value, operations::fingerprint(&request));
+    let earlier =
+        earlier_outcome::<RefundDates>(call, &named.value, operations::fingerprint(&request));
     if let Some(outcome) = Box::pin(earlier).await? {
         return answer(app, id, outcome).await;
     }
@@ -120,7 +121,8 @@ async fn was_finished(
     // An earlier release may have left dates or emails open. After a day, its repeat can't be told from a request that
     // asks for more.
     let is_recent = parts.iter().any(|(_, part)| now_ms <= part.first.decided_ms + DAY_MS);
-    let is_open = |date: &RemainingDate| refund_part(&date.order, &date.order.ledger, key).is_none();
+    let is_open =
+        |date: &RemainingDate| refund_part(&date.order, &date.order.ledger, key).is_none();
     let can_be_completed = match order.amount {
         0 => found.dates.iter().all(|date| is_open(date) || !has_more(date)),
         amount => refunded == amount || (refunded < amount && found.dates.iter().any(is_open)),

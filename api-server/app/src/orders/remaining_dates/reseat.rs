@@ -68,7 +68,8 @@ pub async fn reseat(
     for date in dates {
         let seats = Box::pin(same_seats.on(app, date.order.event, &taken)).await?;
         let seats: Option<Vec<u32>> = seats.into_iter().collect();
-        let substituted = purchase.booking(date.order.id).map(substituted_seats).unwrap_or_default();
+        let substituted =
+            purchase.booking(date.order.id).map(substituted_seats).unwrap_or_default();
         reseatings.push(Box::pin(reseating(app, date, seats.clone(), &substituted)).await?);
         new_seats.push(seats);
     }
@@ -76,8 +77,12 @@ pub async fn reseat(
     // The operation checks this again. Most refusals then leave no record.
     match Purchase::reseat_remaining(&reseatings, key).map(|open| open.is_empty()) {
         // An earlier release may have died before its emails, which the journal shows for a day.
-        Ok(true) if is_repeat && !app.is_resumed() => return answer(app, id, Outcome::default()).await,
-        Err(DateRefusal::NoTickets) if is_repeat => return answer(app, id, Outcome::default()).await,
+        Ok(true) if is_repeat && !app.is_resumed() => {
+            return answer(app, id, Outcome::default()).await;
+        }
+        Err(DateRefusal::NoTickets) if is_repeat => {
+            return answer(app, id, Outcome::default()).await;
+        }
         Err(refusal) => return Err(Box::pin(problem_of(app, purchase.named(), refusal)).await),
         Ok(_) => {}
     }
@@ -156,7 +161,11 @@ enum Phase {
     #[default]
     Reserving,
     /// The operation has given up, with this refusal.
-    Releasing { code: u32, detail: String, event_id: Option<Value> },
+    Releasing {
+        code: u32,
+        detail: String,
+        event_id: Option<Value>,
+    },
     /// So many dates of the scope are done. The subscription follows the last.
     Exchanging(usize),
     Announcing,
@@ -194,12 +203,14 @@ impl ReseatDates {
         match state.phase.clone() {
             Phase::Reserving => {
                 match Box::pin(self.reserve(run)).await {
-                    Ok(reserved) => (state.reserved, state.phase) = (reserved, Phase::Exchanging(0)),
+                    Ok(reserved) => {
+                        (state.reserved, state.phase) = (reserved, Phase::Exchanging(0))
+                    }
                     Err(problem) if problem.status().is_server_error() => return Err(problem),
                     Err(problem) => {
                         let event_id = problem.document().get("eventId").cloned();
                         let code = problem.code().number().into();
-                        state.phase = Phase::Releasing { code, detail: problem.detail.clone(), event_id };
+                        state.phase = Phase::Releasing { code, detail: problem.detail, event_id };
                     }
                 }
                 Ok(progress(0, count))
@@ -279,7 +290,8 @@ impl ReseatDates {
             let wanted = WantedPlaces { give, seats, standing: Vec::new(), types, shared_channels };
 
             let (seller, key) = (Principal::seller(run.by), run.request.step_key());
-            let sent = app.inventory.reserve_places(order.id, self.reservation(run), wanted, seller, key);
+            let sent =
+                app.inventory.reserve_places(order.id, self.reservation(run), wanted, seller, key);
             let Err(error) = sent.await else {
                 reserved.push(order.id.0);
                 continue;
@@ -371,7 +383,10 @@ async fn exchange(
         Ok(_) => Ok(None),
         // A former runner has just made it, from another reading.
         Err(error) if error.code() == Some(ErrorCode::IdempotencyKeyReused) => Ok(None),
-        Err(Error::Refused(refusal)) => Ok(Some(refusal.code)),
+        // A waitlist is served within moments, and the seats stay reserved, so the step is tried again.
+        Err(Error::Refused(refusal)) if refusal.code != ErrorCode::WaitlistFirst => {
+            Ok(Some(refusal.code))
+        }
         Err(error) => Err(error.into()),
     }
 }

@@ -79,9 +79,11 @@ async fn mark_declined(
     date: EventId,
     leads: &[StoredOrder],
 ) -> Result<(), Problem> {
-    let declined = Vec::from_iter(leads.iter().filter(|lead| {
-        lead.state == BookingState::Released && lead.extras.buyer.is_some()
-    }));
+    let declined = Vec::from_iter(
+        leads
+            .iter()
+            .filter(|lead| lead.state == BookingState::Released && lead.extras.buyer.is_some()),
+    );
 
     // The date is read after the leads, since a cancellation in between would have released the open ones too.
     if declined.is_empty() || app.inventory.event(date).await?.value.state == EventState::Cancelled

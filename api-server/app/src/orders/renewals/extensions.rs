@@ -132,7 +132,8 @@ impl ExtendRenewals {
         after: u32,
     ) -> Result<(ExtendedRenewals, Option<u32>), Problem> {
         let unsold = &Box::pin(concessions::unsold(&run.app, season)).await?;
-        let (mut leads, next) = read_orders(&run.app, season.next().id, after, PAGE_BOOKINGS).await?;
+        let (mut leads, next) =
+            read_orders(&run.app, season.next().id, after, PAGE_BOOKINGS).await?;
         leads.retain(|lead| {
             is_lead_in(lead, &season.id)
                 && lead.state.owns_seats()

@@ -236,7 +236,11 @@ impl Goal for MoveRenewal {
         false
     }
 
-    fn advance<'a>(&'a self, (): &'a mut (), run: &'a Run) -> BoxFuture<'a, Result<Next<()>, Problem>> {
+    fn advance<'a>(
+        &'a self,
+        (): &'a mut (),
+        run: &'a Run,
+    ) -> BoxFuture<'a, Result<Next<()>, Problem>> {
         // The next round begins a refused move again, and that goes on from the holds which this one has made.
         let step = async move {
             let moved = Box::pin(self.carry_out(run)).await;

@@ -59,7 +59,19 @@ impl Offer {
         let Buyer { name, email, phone, address } = hold.buyer.unwrap_or_default();
         let Renewal { seats, types, reference, exceptions, .. } = renewal;
         let (guest, key, standing) = (hold.user.0, key.0, hold.date.standing);
-        Self { guest, key, reference, name, email, phone, address, seats, standing, types, exceptions }
+        Self {
+            guest,
+            key,
+            reference,
+            name,
+            email,
+            phone,
+            address,
+            seats,
+            standing,
+            types,
+            exceptions,
+        }
     }
 
     fn lead_hold(&self, season: &Season, date: &Event, until_ms: u64) -> (SeasonHold, RequestKey) {
@@ -148,8 +160,14 @@ async fn take_back(app: &App, run: &Run, lead: &StoredOrder) -> Result<(), Probl
 }
 
 /// Holds the further dates of a lead, or else takes it back.
-async fn complete(app: &App, run: &Run, season: &Season, lead: &StoredOrder) -> Result<(), Problem> {
-    let has_parts = |it: &StoredOrder| it.ledger.season.as_ref().is_some_and(|it| !it.parts.is_empty());
+async fn complete(
+    app: &App,
+    run: &Run,
+    season: &Season,
+    lead: &StoredOrder,
+) -> Result<(), Problem> {
+    let has_parts =
+        |it: &StoredOrder| it.ledger.season.as_ref().is_some_and(|it| !it.parts.is_empty());
     if has_parts(lead) {
         return Ok(());
     }
@@ -167,7 +185,8 @@ async fn complete(app: &App, run: &Run, season: &Season, lead: &StoredOrder) -> 
     // Staff may have changed or withdrawn it meanwhile, and a lead whose date is cancelled moves to the next.
     operations::settle(app, lead.id.into()).await?;
     let lead = app.inventory.order(lead.id).await?.value;
-    let is_cancelled = Box::pin(Season::read(app, &season.id)).await?.value.is_cancelled(lead.event);
+    let is_cancelled =
+        Box::pin(Season::read(app, &season.id)).await?.value.is_cancelled(lead.event);
     let will_move = is_cancelled && !holds::was_taken_back(&lead);
     let is_declined = app.fresh_attributes(RenewalRecord::of(lead.user)).await?.has(DECLINED);
     if has_parts(&lead) || will_move || (is_declined && lead.extras.buyer.is_some()) {
@@ -229,7 +248,9 @@ impl OfferRenewals {
 
         let layout = run.app.layout_of(season.next()).await?;
         for (position, offer) in self.offers.iter().enumerate() {
-            let Some(&seat) = offer.seats.iter().find(|&seat| lost.contains(seat)) else { continue };
+            let Some(&seat) = offer.seats.iter().find(|&seat| lost.contains(seat)) else {
+                continue;
+            };
 
             // An overlapping batch may have taken the seat for this very subscriber.
             let (guest, key) = (UserId(offer.guest), RequestKey(offer.key));

@@ -188,7 +188,8 @@ pub(super) async fn announce_lapse_before_move(
 
     let fate = Box::pin(Fate::of(app, season, lead, record)).await?;
     let stored = app.fresh_attributes(RenewalRecord::of(lead.user)).await?;
-    let was_open = matches!(fate, Fate::Lapsed | Fate::Moved) && !stored.has(keys::renewal::DECLINED);
+    let was_open =
+        matches!(fate, Fate::Lapsed | Fate::Moved) && !stored.has(keys::renewal::DECLINED);
     if was_open && Box::pin(renewal_moves::successor(app, lead)).await?.is_none() {
         Box::pin(queue_once(app, lead, News::Lapsed { deadline_ms }, deadline_ms)).await?;
     }

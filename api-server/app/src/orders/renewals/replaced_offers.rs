@@ -72,7 +72,9 @@ pub(crate) async fn find(app: &App, root: &StoredOrder) -> Result<Vec<StoredOrde
         return Ok(Vec::new());
     }
 
-    let Some(season) = Season::read_if_exists(app, &record.season).await? else { return Ok(Vec::new()) };
+    let Some(season) = Season::read_if_exists(app, &record.season).await? else {
+        return Ok(Vec::new());
+    };
     if is_known_by_name {
         candidates = Box::pin(offers_to_name(app, &season, &holder.name)).await?;
     }

@@ -119,7 +119,12 @@ impl ChangeSeason {
         Ok(run.app.set_attributes(record, patch, by, key).await?)
     }
 
-    async fn follow_up(&self, run: &Run, season: &Season, news: Option<News>) -> Result<(), Problem> {
+    async fn follow_up(
+        &self,
+        run: &Run,
+        season: &Season,
+        news: Option<News>,
+    ) -> Result<(), Problem> {
         let app = &run.app.without_record();
         if self.settings.kept_until_ms.is_some() {
             Box::pin(deadline::settle(app, season)).await?;
@@ -143,7 +148,8 @@ impl ChangeSeason {
 
         let (next, done) = match *phase {
             Phase::New => {
-                if let Err(problem) = Box::pin(self.settings.check_prices(&run.app, &season)).await {
+                if let Err(problem) = Box::pin(self.settings.check_prices(&run.app, &season)).await
+                {
                     return Next::refused_unless_outage(problem);
                 }
                 let (priced, nonce) = (self.settings.priced(&season), hash64(&run.key.to_bytes()));

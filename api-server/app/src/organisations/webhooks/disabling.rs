@@ -28,7 +28,8 @@ pub(super) async fn disable(app: &App, target: &Target, edition: u32) -> Result<
     let origin = Origin { key: RequestKey(target.webhook ^ u128::from(edition)), by: CLUSTER };
     let (organisation, webhook) = (target.organisation.0, target.webhook);
 
-    match operations::perform(app, origin, DisableWebhook { organisation, webhook, edition }).await {
+    match operations::perform(app, origin, DisableWebhook { organisation, webhook, edition }).await
+    {
         Ok(()) => Ok(true),
         Err(problem) if problem.status().is_client_error() => Ok(false),
         Err(problem) => Err(Error::Unavailable { reason: problem.code().as_str().to_owned() }),
@@ -41,7 +42,9 @@ pub(super) async fn edition_ended_by(
     target: &Target,
     report: &Report,
 ) -> Result<Option<u32>, Error> {
-    let Some(found) = read(app, target.organisation, target.webhook).await? else { return Ok(None) };
+    let Some(found) = read(app, target.organisation, target.webhook).await? else {
+        return Ok(None);
+    };
     let Webhook { endpoint, late, taken_ms, deliveries } = found.value;
     let (edition, is_enabled) = (endpoint.edition, endpoint.enabled);
 
@@ -109,7 +112,9 @@ impl ShortChange for DisableWebhook {
     async fn announce(&self, Run { app, key, .. }: &Run) -> Result<(), Problem> {
         let organisation = find::organisation(app, OrganisationId(self.organisation)).await?.value;
         let known = organisation.webhooks.iter().find(|(id, _)| *id == self.webhook);
-        let Some((_, webhook)) = known.filter(|(_, it)| !it.endpoint.enabled) else { return Ok(()) };
+        let Some((_, webhook)) = known.filter(|(_, it)| !it.endpoint.enabled) else {
+            return Ok(());
+        };
 
         let notice = emails::send_webhook_disabled(app, &organisation, &webhook.endpoint.url);
         emails::with_stable_ids(*key, notice).await

@@ -124,7 +124,10 @@ async fn update_endpoint(
     }
     for attempt in 0..ATTEMPTS_MAX {
         if attempt > 0 {
-            found = ManagedOrganisation::new(organisation(app, found.organisation.id).await?, found.principal);
+            found = ManagedOrganisation::new(
+                organisation(app, found.organisation.id).await?,
+                found.principal,
+            );
         }
         let mut stored = find(&found, id)?;
         let endpoint = &mut stored.webhook.endpoint;
@@ -229,12 +232,14 @@ impl ShortChange for ChangeWebhook {
     async fn change(&self, run: &Run) -> Result<(), Problem> {
         let (app, request, webhook) = (&run.app, &run.request, self.webhook);
         let principal = self.mandate.principal(run);
-        let found = ManagedOrganisation::new(organisation(app, self.mandate.id()).await?, principal);
+        let found =
+            ManagedOrganisation::new(organisation(app, self.mandate.id()).await?, principal);
         let set_concurrency = || concurrency::set(run, self.mandate, (webhook, self.at_once));
 
         match &self.edit {
             Edit::Create { url, kinds } => {
-                create_endpoint((app, request), &found, webhook, url.clone(), kinds.clone()).await?;
+                create_endpoint((app, request), &found, webhook, url.clone(), kinds.clone())
+                    .await?;
                 set_concurrency().await
             }
             Edit::Update(settings) => {

@@ -67,7 +67,8 @@ impl Scene {
                 }
                 "link" => {
                     Box::pin(server.recover()).await;
-                    let token = link_to(&server, rest).ok_or_else(|| format!("{rest} has no link"))?;
+                    let token =
+                        link_to(&server, rest).ok_or_else(|| format!("{rest} has no link"))?;
                     script.set(rest, &booking_of_token(&token).unwrap().to_string());
                     script.set(&format!("{rest}Link"), &token);
                 }
@@ -101,7 +102,11 @@ impl Scenes {
     }
 
     /// Returns the scene of a case. One that names neither a scene nor a request gets the lines of its retry case.
-    pub(super) async fn prepare(&mut self, route: &str, lines: &mut Lines) -> Result<Scene, String> {
+    pub(super) async fn prepare(
+        &mut self,
+        route: &str,
+        lines: &mut Lines,
+    ) -> Result<Scene, String> {
         let named = lines_of(lines, "scene").next();
         if let Some(name) = named {
             let scene = Box::pin(self.named(name)).await?;

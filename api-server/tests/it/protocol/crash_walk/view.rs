@@ -61,7 +61,8 @@ impl Viewer {
 
         let shown = lines_of(&lines, "show").map(|line| (line, false));
         let tried = lines_of(&lines, "try").map(|line| (line, true));
-        let hidden = lines_of(&lines, "hide").map(|line| line.split_once(" because ").expect(line).0);
+        let hidden =
+            lines_of(&lines, "hide").map(|line| line.split_once(" because ").expect(line).0);
         let mut viewer = Self {
             script: script.clone(),
             requests: shown.chain(tried).collect(),
@@ -176,7 +177,8 @@ fn is_separator(character: char) -> bool {
 fn is_opaque(word: &str) -> bool {
     // The code of a card has only capitals. So has a status, but a long one also has an underscore.
     let has_only_capitals = word.chars().all(|it| it.is_ascii_uppercase() || it == '-');
-    word.len() >= OPAQUE_LENGTH_MIN && (has_only_capitals || word.contains(|it: char| it.is_ascii_digit()))
+    word.len() >= OPAQUE_LENGTH_MIN
+        && (has_only_capitals || word.contains(|it: char| it.is_ascii_digit()))
 }
 
 /// Adds a fact such as `/bookings/bkg-1 .tickets[0].status: "VALID"` for each value.

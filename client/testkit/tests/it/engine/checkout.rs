@@ -1,5 +1,8 @@
 //! Return pages, webhooks, a change of mind, and refunds that are pending or fail.
 
+use rowlock_client::checkout::{Call, CallResult, Checkout, Goal, LateCharges, Next, Progress};
+use rowlock_client::restores::MoneyKind;
+
 use super::checkout_provider::Hosted;
 use super::payments::told;
 use super::*;
@@ -546,4 +549,63 @@ async fn p6_refund_that_staff_have_settled_by_another_name_uses_up_no_dashboard_
     buyer.bank.refund_in_dashboard("p1", PRICE, RefundStatus::Paid);
     let none = buyer.order.refund(&buyer.bank).await.unwrap();
     assert_eq!((none.owed, buyer.refunds()), (vec![], 2));
+}
+
+#[tokio::test]
+async fn p6_dashboard_refund_that_fails_after_it_was_deducted_is_listed_once() {
+    // The order's own refund is reduced by the first amount, and replaced by the second.
+    for by_hand in [500, TOTAL] {
+        let buyer = Buyer::with_tickets().await;
+        buyer.bank.refund_in_dashboard("p1", by_hand, RefundStatus::Paid);
+        buyer.order.refund(&buyer.bank).await.unwrap();
+        buyer.bank.set_refund("p1", 0, RefundStatus::Failed);
+
+        for _ in 0..2 {
+            buyer.resume("p1").await;
+        }
+        let listed = buyer.shop.engine.client().lost_sales(0).await.unwrap();
+        let listed = Vec::from_iter(listed.iter().map(|it| (it.kind, it.booking, it.amount)));
+        assert_eq!(listed, [(MoneyKind::FailedRefund, buyer.order.id, by_hand)]);
+    }
+}
+
+#[tokio::test]
+async fn dashboard_refund_that_fails_before_it_is_deducted_is_not_listed() {
+    let buyer = Buyer::with_tickets().await;
+    buyer.bank.refund_in_dashboard("p1", 500, RefundStatus::Failed);
+    buyer.order.refund(&buyer.bank).await.unwrap();
+
+    buyer.resume("p1").await;
+    assert_eq!(buyer.bank.kept(), [0]);
+    assert_eq!(buyer.shop.engine.client().lost_sales(0).await.unwrap(), []);
+}
+
+#[tokio::test]
+async fn p6_two_dates_that_are_refunded_at_once_deduct_a_dashboard_refund_once() {
+    let (buyer, other) = Buyer::with_two_dates().await;
+    assert_eq!(buyer.completes("p1").await, "sold");
+    let bank = &buyer.bank;
+    bank.refund_in_dashboard("p1", 500, RefundStatus::Paid);
+
+    // At the same time on the clock, the lower id deducts first, although its refund is decided second.
+    let mut dates = [buyer.order.clone(), other];
+    dates.sort_by_key(|order| order.id);
+    let [second, first] = dates;
+
+    // The first date's checkout has planned a reduced refund, and is paused before it asks for it.
+    bank.books().down = Some("refund");
+    let order = first.refund(bank).await.unwrap();
+    bank.books().down = None;
+    let late_charges = LateCharges::of_organisation(rowlock_client::types::OrganisationId(1));
+    let (provider, goal, progress) = ("hosted".to_owned(), Goal::Refund, Progress::default());
+    let mut paused = Checkout { order, provider, late_charges, goal, progress };
+    paused.advance(None).await.unwrap();
+    let payment = bank.describe_payment("p1").await.unwrap().unwrap();
+    let planned = paused.advance(Some(CallResult::Payment(payment))).await.unwrap();
+    let Next::Call(Call::Refund(reduced)) = planned else { panic!("{planned:?}") };
+
+    second.refund(bank).await.unwrap();
+    bank.refund(&reduced).await.unwrap();
+    buyer.recover().await;
+    assert_eq!(bank.kept(), [0]);
 }

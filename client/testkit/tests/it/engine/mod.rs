@@ -1,6 +1,7 @@
 //! The client's `engine`, against a real node.
 
 mod bank;
+mod chargebacks;
 mod checkout;
 mod checkout_provider;
 mod example;

@@ -32,9 +32,8 @@ impl Checks<'_> {
         let status = self.rowctl("status");
         let finding = match overdue.failure() {
             None => finding.look("Check that an API server runs, and reaches all shards", &status),
-            Some(code) if outages.iter().any(|outage| outage.as_str() == code) => {
-                finding.look("Bring back the shard or the mail server that does not answer", &status)
-            }
+            Some(code) if outages.iter().any(|outage| outage.as_str() == code) => finding
+                .look("Bring back the shard or the mail server that does not answer", &status),
             Some(_) => finding.look(
                 "Remove the cause of that error. If you can't, report it with a bundle",
                 &self.rowctl("debug bundle"),

@@ -108,11 +108,17 @@ async fn update(app: &App, list: &mut List, known: LostSale, charge: &Charge) ->
         app.inventory.put_lost_sale(Some(&known), &reopened).await?;
     } else if known.state == Resolved && left > 0 {
         // The decision may have counted on a refund from the provider's dashboard.
-        let by_staff = failures(charge).filter(|it| !it.name.starts_with(&known.booking.to_string()));
+        let by_staff =
+            failures(charge).filter(|it| !it.name.starts_with(&known.booking.to_string()));
         for failed in Vec::from_iter(by_staff) {
             let now_ms = time::now_ms();
-            let entry =
-                LostSale::open(&known.payment, known.booking, failed.amount, &known.currency, now_ms);
+            let entry = LostSale::open(
+                &known.payment,
+                known.booking,
+                failed.amount,
+                &known.currency,
+                now_ms,
+            );
             let entry = entry.about(MoneyKind::FailedRefund, &failed.id);
             list.add(app, entry.changed(Open, FAILED_NOTE, now_ms)).await?;
         }

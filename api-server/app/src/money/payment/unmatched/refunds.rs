@@ -22,10 +22,14 @@ use crate::money::payment::recorded_refunds;
 use crate::money::payment::refunds::decided_total;
 use crate::money::payment::shares::{Shares, provider_refunds};
 
-const UNDECIDED_NOTE: &str = "no booking has decided it; refund its tickets in Rowlock, which deducts it";
-const SHOWN_AS_PAID_NOTE: &str = "its booking shows it as paid; pay the buyer, unless staff have done so";
-const DEDUCTED_NOTE: &str = "Rowlock had deducted it from a refund; pay the buyer, unless staff have done so";
-const NOT_DEDUCTED_NOTE: &str = "it was made outside Rowlock, and is not missing from any booking's refund";
+const UNDECIDED_NOTE: &str =
+    "no booking has decided it; refund its tickets in Rowlock, which deducts it";
+const SHOWN_AS_PAID_NOTE: &str =
+    "its booking shows it as paid; pay the buyer, unless staff have done so";
+const DEDUCTED_NOTE: &str =
+    "Rowlock had deducted it from a refund; pay the buyer, unless staff have done so";
+const NOT_DEDUCTED_NOTE: &str =
+    "it was made outside Rowlock, and is not missing from any booking's refund";
 
 /// Returns the bookings of a charge, beginning with the one that it was made for.
 pub(in crate::money::payment) async fn bookings_of(
@@ -128,6 +132,7 @@ fn missing_of_deducted(bookings: &[Booking], charge: &Charge) -> u64 {
         })
         .sum();
 
-    let by_staff = charge.refunds.iter().filter(|it| it.is_effective && !is_requested_by(bookings, it));
+    let by_staff =
+        charge.refunds.iter().filter(|it| it.is_effective && !is_requested_by(bookings, it));
     deducted.saturating_sub(by_staff.map(|entry| entry.amount).sum())
 }
