@@ -155,7 +155,7 @@ class Buyer(TypedDict):
     phone: NotRequired[str | None]
     recallTickets: NotRequired[bool | None]
     """
-    Only in `PUT /bookings/{bookingId}/buyer`, for managers: unused tickets that were sent on return to the buyer, and
+    Only in `PUT /bookings/{bookingId}/buyer`, for managers: tickets that were sent on return to the buyer, and
     all get new codes. Their holders are told. If the tickets go to an account, send its address or none.
     """
     original: NotRequired[dict[str, Any]]
@@ -899,6 +899,17 @@ class SeatsState(TypedDict):
     type: Literal["state"]
 
 
+class SkippedDate(TypedDict):
+    """
+    A date that has changed while a refund or an exchange of all remaining dates ran, so that some of its tickets were left
+    as they are.
+    """
+
+    bookingId: str
+    code: str
+    """The error code that a change of this date alone would have got, such as `ticket-redeemed`."""
+
+
 SoldBy: TypeAlias = Literal["shop", "api"]
 """
 The event's online seller. `shop`, the default, is anybody: Rowlock's pages and every caller of the API. With `api`,
@@ -1537,6 +1548,8 @@ class Booking(TypedDict):
     The customer's orders for other dates that have the same `reference`, and have not ended unpaid. Only in the
     answer to `GET /organisations/{organisationId}/orders/{reference}`.
     """
+    skippedDates: NotRequired[list[SkippedDate]]
+    """Only in the answer to a refund or an exchange of the `remaining` dates, if some changed while it ran."""
     status: BookingStatus
     tickets: NotRequired[list[Ticket] | None]
     timeRemaining: int

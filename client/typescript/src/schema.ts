@@ -216,6 +216,8 @@ export interface components {
              *     answer to `GET /organisations/{organisationId}/orders/{reference}`.
              */
             sharesReferenceWith?: string[];
+            /** @description Only in the answer to a refund or an exchange of the `remaining` dates, if some changed while it ran. */
+            skippedDates?: components["schemas"]["SkippedDate"][];
             status: components["schemas"]["BookingStatus"];
             tickets?: components["schemas"]["Ticket"][] | null;
             /**
@@ -300,7 +302,7 @@ export interface components {
             name?: string | null;
             phone?: string | null;
             /**
-             * @description Only in `PUT /bookings/{bookingId}/buyer`, for managers: unused tickets that were sent on return to the buyer, and
+             * @description Only in `PUT /bookings/{bookingId}/buyer`, for managers: tickets that were sent on return to the buyer, and
              *     all get new codes. Their holders are told. If the tickets go to an account, send its address or none.
              */
             recallTickets?: boolean | null;
@@ -1452,6 +1454,15 @@ export interface components {
             type: "state";
         };
         /**
+         * @description A date that has changed while a refund or an exchange of all remaining dates ran, so that some of its tickets were left
+         *     as they are.
+         */
+        SkippedDate: {
+            bookingId: string;
+            /** @description The error code that a change of this date alone would have got, such as `ticket-redeemed`. */
+            code: string;
+        };
+        /**
          * @description The event's online seller. `shop`, the default, is anybody: Rowlock's pages and every caller of the API. With `api`,
          *     only the organiser's own shop and the desk can hold places, and the event has no page, search hit or emails to
          *     buyers. Its embed works only with `mode="select"`.
@@ -1760,6 +1771,7 @@ export type Seats = components['schemas']['Seats'];
 export type SeatsChange = components['schemas']['SeatsChange'];
 export type SeatsMessage = components['schemas']['SeatsMessage'];
 export type SeatsState = components['schemas']['SeatsState'];
+export type SkippedDate = components['schemas']['SkippedDate'];
 export type SoldBy = components['schemas']['SoldBy'];
 export type Ticket = components['schemas']['Ticket'];
 export type TicketRedeemedMessage = components['schemas']['TicketRedeemedMessage'];
