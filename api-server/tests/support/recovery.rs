@@ -18,6 +18,7 @@ use api_app::orders::renewals;
 use api_base::email::{Confirmation, Email, Failure, Fault, Mailer};
 use futures_util::future::BoxFuture;
 use rowlock_client::consume::Handle as _;
+use rowlock_client::operations::{Lease, OperationFilter, Runner};
 use rowlock_client::types::ShardId;
 use rowlock_client::user_lists::UserLists;
 
@@ -138,6 +139,19 @@ impl Server {
             }
         }
         panic!("the background work never ends, so an operation or an email keeps failing");
+    }
+
+    /// Takes all open operations from their runners, as if their leases had ended.
+    pub(crate) async fn end_leases(&self) {
+        let inventory = &self.app.inventory;
+        for shard in self.shards() {
+            for listed in inventory.operations(shard, &OperationFilter::default()).await.unwrap() {
+                let open = inventory.operation(listed.id).await.unwrap().value.unwrap();
+                let runner = Runner { holder: 1, now_ms: api_base::time::now_ms() };
+                let mut lease = Lease::take(inventory, open, runner).await.unwrap();
+                lease.fail("paused").await.unwrap();
+            }
+        }
     }
 
     /// Waits for all that this server goes on doing after it has answered its requests.

@@ -1,8 +1,9 @@
 //! Test data for the requests of `route_cases.rs`: all of it is there, so that whoever may do something gets it done.
 //!
-//! The data is created once; every world is a copy of it, so that requests to one do not affect the others.
+//! The data is shared; every world is a copy of it, so that requests to one do not affect the others.
 
 use std::ops::Deref;
+use std::time::{Duration, Instant};
 
 use api_app::tickets::links;
 use api_domain::ticket::Ticket;
@@ -12,11 +13,14 @@ use argon2::{Algorithm, Argon2, Params, Version};
 use rowlock_client::organisations::MemberRole;
 use rowlock_client::subject;
 use serde_json::{Value, json};
-use tokio::sync::OnceCell;
+use tokio::sync::Mutex;
 
 use crate::cluster::Cluster;
 use crate::harness::{Server, cash, changed, event_body, venue_body};
 use crate::support::own_shop::OwnShop;
+
+/// Older data is made again, since its holds expire, and its scans can be undone only for some minutes.
+const MODEL_AGE_MAX: Duration = Duration::from_secs(120);
 
 pub(crate) const PASSWORD: &str = "correct horse";
 /// An address that refuses connections at once.
@@ -112,6 +116,8 @@ struct Model {
     fixtures: Fixtures,
 }
 
+type SharedModel = Mutex<Option<(Instant, Model)>>;
+
 impl Deref for World {
     type Target = Fixtures;
     fn deref(&self) -> &Fixtures {
@@ -121,16 +127,23 @@ impl Deref for World {
 
 impl World {
     pub(crate) async fn new() -> Self {
-        static MODEL: OnceCell<Model> = OnceCell::const_new();
-        Self::like(MODEL.get_or_init(|| Model::build(false)).await)
+        static MODEL: SharedModel = Mutex::const_new(None);
+        Box::pin(Self::like(&MODEL, false)).await
     }
 
     pub(crate) async fn of_organisation() -> Self {
-        static MODEL: OnceCell<Model> = OnceCell::const_new();
-        Self::like(MODEL.get_or_init(|| Model::build(true)).await)
+        static MODEL: SharedModel = Mutex::const_new(None);
+        Box::pin(Self::like(&MODEL, true)).await
     }
 
-    fn like(model: &Model) -> Self {
+    async fn like(shared: &SharedModel, is_owned: bool) -> Self {
+        let mut shared = shared.lock().await;
+        shared.take_if(|(made, _)| made.elapsed() > MODEL_AGE_MAX);
+        if shared.is_none() {
+            *shared = Some((Instant::now(), Model::build(is_owned).await));
+        }
+
+        let (_, model) = shared.as_ref().unwrap();
         let server = Server::resumed(model.cluster.copy(), &model.ledger);
         Self { server, fixtures: model.fixtures.clone() }
     }

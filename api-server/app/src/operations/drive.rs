@@ -86,7 +86,7 @@ async fn take_steps(app: &App, lease: &mut Lease, is_resumed: bool) -> Result<Le
 
     let journal_key = RequestKey(operation.nonce);
     let attempt = Attempt::begin(&app.inventory, operation.id.slot(), journal_key).await?;
-    let run = run_of(app.for_attempt(Some(attempt)), operation, is_resumed);
+    let run = run_of(app.for_attempt(Some(attempt.clone())), operation, is_resumed);
 
     let began = Instant::now();
     loop {
@@ -112,9 +112,13 @@ async fn take_steps(app: &App, lease: &mut Lease, is_resumed: bool) -> Result<Le
         if let Err(error) = written {
             return Ok(Left::after_write(error));
         }
-        if let Some(left) = left {
-            return Ok(left);
+        let Some(left) = left else { continue };
+
+        // A former runner may only be paused. Once the journal has an outcome, the shards refuse its further steps.
+        if is_resumed && !matches!(left, Left::Open) {
+            attempt.finish(&app.inventory, b"finished".to_vec()).await.ok();
         }
+        return Ok(left);
     }
 }
 

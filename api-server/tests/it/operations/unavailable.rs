@@ -61,12 +61,13 @@ async fn p4_outage_in_a_request_without_a_key_is_unknown_only_after_a_command() 
     let path = format!("/organisations/{}", made.text_at("/id"));
     let commands_left = &server.cluster.faults.commands_left;
 
-    // The lock of the edit, the name and the language are one command each.
+    // The first command locks the edit, and the second stores the operation, which another server finishes.
     for (commands, code, name) in [(0, "unavailable", "Apex"), (2, "unknown-outcome", "Zenith")] {
         commands_left.store(commands, Ordering::SeqCst);
         http!(server, "organiser" PATCH path {"name": "Zenith", "language": "de"} => 503, .code == code);
 
         commands_left.store(u64::MAX, Ordering::SeqCst);
+        server.recover().await;
         http!(server, "organiser" GET path => 200, .name == name);
     }
 }

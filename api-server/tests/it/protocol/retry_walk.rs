@@ -49,7 +49,7 @@ async fn check(
     if timing == Timing::Slow {
         *cluster.faults.before_step.lock().unwrap() = Some(gate.clone());
         tokio::select! {
-            () = gate.stopped() => {}
+            () = gate.stopped() => Box::pin(server.end_leases()).await,
             // This route sends no steps: its commands recognise their repeats themselves.
             _ = &mut copy => return Ok(()),
         }
