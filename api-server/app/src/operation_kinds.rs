@@ -12,7 +12,7 @@ const KINDS: &[Kind] = &[
     Kind::of::<crate::orders::pending_changes::ChangePurchase>(),
     Kind::of::<crate::tickets::friends::SendTicket>(),
     Kind::of::<crate::tickets::friends::TakeBack>(),
-    Kind::of::<crate::tickets::held_codes::RenewHeldCodes>(),
+    Kind::of::<crate::orders::held_codes::RenewHeldCodes>(),
     // The dates of a purchase.
     Kind::of::<crate::orders::fraud::ReviewOrder>(),
     Kind::of::<crate::orders::remaining_dates::refund::RefundDates>(),

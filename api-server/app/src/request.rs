@@ -106,6 +106,11 @@ impl Request {
         Self::from_router(&booking.to_string(), "erase a buyer".to_owned(), None)
     }
 
+    /// Returns a new request that repairs a purchase which a restore has divided.
+    pub(crate) fn of_repair() -> Self {
+        Self::from_router("", "repair a purchase".to_owned(), None)
+    }
+
     /// Returns the one request with which a founder's token creates an organisation.
     pub(crate) fn of_founder(subject: &str, issued_s: u64) -> Self {
         Self::from_router(subject, "found an organisation".to_owned(), Some(issued_s.to_string()))

@@ -81,7 +81,7 @@ struct OperationsView {
 
 impl OperationView {
     async fn of(app: &App, operation: Operation) -> Self {
-        let subject = Box::pin(app.inventory.subject_of(&operation)).await;
+        let subject = Box::pin(operations::subject_of(app, &operation)).await;
         let status = status_of(&operation, time::now_ms());
         let is_open = operation.is_open();
         let standing = operation.standing;

@@ -36,8 +36,8 @@ use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
 
 use crate::cluster::Cluster;
+use crate::cluster::recovery::Switch;
 use crate::psp::Psp;
-use crate::support::recovery::Switch;
 
 pub(crate) const TOKEN_SEED: [u8; 32] = [1; 32];
 pub(crate) const TICKET_SEED: [u8; 32] = [2; 32];

@@ -20,7 +20,6 @@ pub(crate) mod order_model;
 pub(crate) mod orders;
 pub(crate) mod own_shop;
 pub(crate) mod rate_limits;
-pub(crate) mod recovery;
 pub(crate) mod route_cases;
 pub(crate) mod saga;
 pub(crate) mod seasons;

@@ -29,3 +29,21 @@ async fn new_tab_shows_an_overdue_change_with_its_reason_until_it_is_finished() 
     lease.finish(Vec::new()).await.unwrap();
     page.until("the notice has gone", "document.querySelector('.operations').hidden").await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn change_that_is_refused_in_the_background_stays_on_the_screen() {
+    let (server, event) = Server::with_event().await;
+    let event: EventId = event.parse().unwrap();
+    let (subject, author) = ((event.slot(), event.0), user_id("organiser"));
+    let operation = draft(subject, request_key(), author, "reseat-dates", Vec::new());
+
+    let runner = Runner { holder: 1, now_ms: time::now_ms() };
+    let mut lease = Lease::begin(&server.cluster, operation, runner).await.unwrap();
+    lease.save(Vec::new(), 0, 12).await.unwrap();
+
+    let mut page = Browser::at_desk(&server, Screen::Desktop).await;
+    page.see("New seats on several dates · 0 of 12 done").await;
+
+    lease.refuse(Vec::new()).await.unwrap();
+    page.see("New seats on several dates · It was refused, and has changed nothing.").await;
+}

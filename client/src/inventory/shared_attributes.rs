@@ -23,6 +23,11 @@ pub fn season_holder(season: &str) -> Holder {
     Holder::name(SEASON_KIND, season)
 }
 
+/// Returns the subject of the operations that change a season.
+pub fn season_subject(season: &str) -> Option<[u8; 16]> {
+    if let Holder::Name(id) = season_holder(season) { Some(id) } else { None }
+}
+
 pub fn set_flag(name: &str) -> AttributePatch {
     AttributePatch::default().set(name, TRUE)
 }

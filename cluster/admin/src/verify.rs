@@ -1,5 +1,11 @@
 //! Brings the replicas of each shard to one revision, compares them, and audits them.
 
+pub mod chargebacks;
+mod halls;
+pub mod purchases;
+pub mod renewals;
+pub mod shares;
+
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
@@ -10,7 +16,7 @@ use rowlock_proto::v1;
 use rowlock_proto::wire::FromWire as _;
 use serde::Serialize;
 
-use crate::{chargebacks, halls, integrity, majority, operations, purchases, renewals, shares};
+use crate::{integrity, majority, operations};
 
 /// Timeout for the replicas of a shard to reach one revision.
 const AGREE_WAIT: Duration = Duration::from_secs(30);

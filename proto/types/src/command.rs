@@ -23,6 +23,7 @@ use crate::command_code::{
 use crate::consumers::ConsumerCommand;
 use crate::directory::accounts::AccountCommand;
 use crate::directory::email_queue::EmailCommand;
+use crate::directory::operations::OperationCommand;
 use crate::directory::organisations::OrganisationCommand;
 use crate::directory::user_lists::{UserListCommand, rows_of_listing};
 use crate::documents::{EventPatch, EventSpec, MapChange, User, UserPatch, Venue};
@@ -36,13 +37,12 @@ use crate::limits::{
 };
 use crate::money::MoneyCommand;
 use crate::money::purchases::PurchaseCommand;
+use crate::money::reservations::{Reservation, WantedPlaces};
 use crate::money::seasons::{
     SeasonAmendment, SeasonHold, SeasonOptions, TypedPrice, check_link, check_typed_prices,
 };
-use crate::operations::OperationCommand;
 use crate::refusal::{Refusal, invalid};
 use crate::requests::{RequestId, StepOrigin, check_outcome};
-use crate::reservations::{Reservation, WantedPlaces};
 use crate::risk::RiskCommand;
 use crate::rows::{Subject, Wanted};
 use crate::terms::TermsCommand;

@@ -31,11 +31,9 @@ pub mod ledger;
 pub mod lifecycle;
 mod limits;
 pub mod money;
-pub mod operations;
 mod refusal;
 mod reply;
 pub mod requests;
-pub mod reservations;
 pub mod risk;
 pub mod rows;
 pub mod stored_texts;
@@ -56,12 +54,12 @@ pub use self::directory::organisations::{
 };
 pub use self::directory::user_lists::{Listing, UserListCommand, UserListView};
 pub use self::directory::{
-    accounts, budgets, email_queue, organisations, shifts, user_lists, webhooks,
+    accounts, budgets, email_queue, operations, organisations, shifts, user_lists, webhooks,
 };
 pub use self::documents::*;
 pub use self::lifecycle::{COLLECT_MAX, LifeCommand, PendingCancellation, TEND_MAX};
 pub use self::limits::*;
-pub use self::money::{MoneyChange, MoneyCommand, Tender, moves, purchases};
+pub use self::money::{MoneyChange, MoneyCommand, Tender, moves, purchases, reservations};
 pub use self::refusal::*;
 pub use self::reply::*;
 pub use self::rows::Subject;

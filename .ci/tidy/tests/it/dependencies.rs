@@ -47,7 +47,7 @@ const ARROWS: &[(&str, &str)] = &[
     ("api-server", "proto process location client registry api-base api-payments api-search api-documents api-app api-http
          api-routes api-shop"),
     ("cluster-base", "proto client location tls"),
-    ("cluster-admin", "proto client registry tls cluster-base"),
+    ("cluster-admin", "proto client facts registry tls cluster-base"),
     ("cluster-feeds", "proto client location cluster-base"),
     ("cluster-import", "proto client facts cluster-base"),
     ("cluster-backup", "proto client facts location registry cluster-base cluster-admin"),

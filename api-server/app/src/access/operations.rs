@@ -47,6 +47,11 @@ pub const fn status_of(operation: &Operation, now_ms: u64) -> OperationStatus {
     }
 }
 
+/// Returns the id of the record that an operation changes, if it has one that users know.
+pub async fn subject_of(app: &App, operation: &Operation) -> Option<String> {
+    app.inventory.subject_of(operation).await
+}
+
 /// Returns an operation, open or finished. One that the caller may not see is reported as not found.
 pub async fn find(app: &App, caller: &Caller, id: &str) -> Result<Operation, Problem> {
     let missing = || Problem::new(ErrorCode::NotFound, "you have no operation with this id");

@@ -465,6 +465,16 @@ impl App {
         self.layout(event.id.slot(), event.spec.map).await
     }
 
+    /// Returns the street address of an event's venue. It is empty if there is none, or it can't be read in time.
+    pub(crate) async fn street_within(&self, event: &Event, timeout: Duration) -> String {
+        let id = event.spec.venue;
+        let read = || async {
+            let found = self.replicas.with_call_timeout(timeout).venue(id).await;
+            found.map(|found| found.value.venue.address)
+        };
+        self.streets.get(id, read).await.unwrap_or_default()
+    }
+
     /// Returns the link to `path` for use in a response: `path` behind the configured prefix.
     pub fn link(&self, path: &str) -> String {
         format!("{}{path}", self.link_prefix)

@@ -8,6 +8,7 @@ pub mod corrections;
 pub mod desk;
 pub mod details;
 pub mod fraud;
+pub(crate) mod held_codes;
 pub mod holds;
 pub mod imports;
 pub mod moves;

@@ -1,13 +1,14 @@
 //! New codes for tickets whose old ones were lost, or seen by others.
 //!
 //! For the buyer, they are a change of the whole purchase (`pending_changes`). Anybody else gets them for the tickets that
-//! they hold of one booking (`tickets::held_codes`).
+//! they hold of one booking (`held_codes`).
 
 use api_base::problem::Problem;
 use api_domain::owner::{StoredOrder, buyer_email};
 use api_domain::purchase::{Code, part_key};
 use rowlock_client::types::{BookingId, BookingState};
 
+use super::held_codes::{self, no_tickets};
 use super::pending_changes::{self, Outcome, Source, decision, purchase_to_change};
 use crate::access::holding::Holding;
 use crate::access::order::VisibleOrder;
@@ -16,7 +17,6 @@ use crate::app::{App, Call};
 use crate::auth::orders;
 use crate::limits::rate_limit::{self, Policy};
 use crate::seasons::holds::is_open_renewal;
-use crate::tickets::held_codes::{self, no_tickets};
 
 #[derive(Debug)]
 pub struct Renewed {

@@ -2,7 +2,6 @@
 
 pub mod downloads;
 pub mod friends;
-pub(crate) mod held_codes;
 pub mod links;
 pub mod moved;
 pub mod overview;

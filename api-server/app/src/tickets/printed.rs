@@ -27,7 +27,6 @@ use crate::brand::seller::{Seller, one_line};
 use crate::events::refund_rule;
 use crate::layout::{Layout, SeatLabel};
 use crate::pictures::Poster;
-use crate::venues;
 
 /// Timeout for the street and the seller, which lie in other shards than the order. Tickets are printed without them
 /// rather than not at all.
@@ -82,7 +81,7 @@ impl Printer {
 
         let (street, seller, brand) = Box::pin(async {
             tokio::join!(
-                venues::street_within(app, &event, DETAIL_TIME_MAX),
+                app.street_within(&event, DETAIL_TIME_MAX),
                 timeout(DETAIL_TIME_MAX, Seller::of(app, &event)),
                 app.brand(event.spec.organisation),
             )

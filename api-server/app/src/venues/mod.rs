@@ -289,15 +289,5 @@ pub async fn search(call: &Call, text: &str) -> Result<Vec<VenueEntry>, Problem>
 
 /// Returns the street address of an event's venue. It is empty if there is none, or it can't be read now.
 pub async fn street_of(app: &App, event: &Event) -> String {
-    street_within(app, event, STREET_TIME_MAX).await
-}
-
-/// Like [`street_of`], with another timeout.
-pub(crate) async fn street_within(app: &App, event: &Event, timeout: Duration) -> String {
-    let id = event.spec.venue;
-    let read = || async {
-        let found = app.replicas.with_call_timeout(timeout).venue(id).await;
-        found.map(|found| found.value.venue.address)
-    };
-    app.streets.get(id, read).await.unwrap_or_default()
+    app.street_within(event, STREET_TIME_MAX).await
 }

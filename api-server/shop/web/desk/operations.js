@@ -68,15 +68,20 @@ function delayText({ reason }) {
   return OUTAGES.includes(reason) ? t("A part of the system does not answer.") : t("Its last attempt failed with the error “{0}”.", reason);
 }
 
-function notice(operation) {
-  const { operationId, kind, subject, status, progress, dueAt } = operation;
+function title({ kind, subject }) {
   const name = KINDS[kind] ?? t("A change");
   const page = PAGES[subject?.slice(0, 3)];
+  return el("strong", page ? el("a", { href: `#/${page}/${subject}` }, name) : name);
+}
+
+function notice(operation) {
+  const { operationId, kind, status, progress, dueAt } = operation;
+  const name = KINDS[kind] ?? t("A change");
   const isCounted = progress.total > 0;
 
   return el(
     status === "OVERDUE" ? "div.notice.danger" : "div.notice",
-    el("p", el("strong", page ? el("a", { href: `#/${page}/${subject}` }, name) : name), " · ", isCounted ? t("{0} of {1} done", number(progress.done), number(progress.total)) : t("in progress")),
+    el("p", title(operation), " · ", isCounted ? t("{0} of {1} done", number(progress.done), number(progress.total)) : t("in progress")),
     isCounted && el("progress", { max: progress.total, value: progress.done, "aria-label": name }),
     status === "WAITING" && el("p.small", t("It goes on by itself on {0}.", when(dueAt, ownZone()))),
     status === "OVERDUE" && el("p.small", t("This is overdue."), " ", delayText(operation), " ", t("It will be finished without you. If this lasts, give the shop's operator this id: {0}", operationId)),
@@ -89,6 +94,30 @@ function isWorthShowing({ kind, status, reason, progress }) {
   return status !== "RUNNING" || reason !== undefined || progress.total > 1;
 }
 
+/** The ids in the last list, and the operations that have since ended otherwise than they were asked to. */
+let openIds = [];
+let unexpected = [];
+
+/** If its server has died, no response tells the clerk how an operation ended, so the bar must. */
+async function readEnds(operations, token) {
+  const ids = operations.map(({ operationId }) => operationId);
+  const gone = openIds.filter((id) => !ids.includes(id));
+  const ends = await Promise.allSettled(gone.map((id) => api.get(`/operations/${id}`, {}, { token })));
+  openIds = ids;
+
+  const isUnexpected = ({ status, outcome }) => status === "REFUSED" || outcome?.skippedDates?.length > 0;
+  unexpected.push(...ends.filter((end) => end.status === "fulfilled").map((end) => end.value).filter(isUnexpected));
+}
+
+function endNotice(operation) {
+  const text = operation.status === "REFUSED" ? t("It was refused, and has changed nothing.") : t("It has left out some dates. Check them before you hand over any money.");
+  const close = () => {
+    unexpected = unexpected.filter((other) => other !== operation);
+    refreshOperations();
+  };
+  return el("div.notice.danger", el("p", title(operation), " · ", text), el("button", { type: "button", onclick: close }, t("Close")));
+}
+
 let shownText = "";
 
 function show(operations) {
@@ -96,12 +125,12 @@ function show(operations) {
   const lasting = operations.filter(isWorthShowing).sort((one, other) => (other.status === "OVERDUE") - (one.status === "OVERDUE"));
 
   // Rebuilding the same notices would take the focus from a link in them.
-  const text = JSON.stringify(lasting);
+  const text = JSON.stringify([lasting, unexpected]);
   if (text === shownText) return;
   shownText = text;
 
-  operationsBar.hidden = lasting.length === 0;
-  fill(operationsBar, lasting.slice(0, SHOWN_MAX).map(notice), lasting.length > SHOWN_MAX && el("p.small.soft", t("More changes are in progress.")));
+  operationsBar.hidden = lasting.length === 0 && unexpected.length === 0;
+  fill(operationsBar, unexpected.map(endNotice), lasting.slice(0, SHOWN_MAX).map(notice), lasting.length > SHOWN_MAX && el("p.small.soft", t("More changes are in progress.")));
 }
 
 let timer;
@@ -110,18 +139,22 @@ let isReading = false;
 /** Shows the open operations, and keeps doing so while any is at work. An idle desk sends no requests. */
 export async function refreshOperations() {
   const user = session.user()?.id;
-  if (!user) return show([]);
+  if (!user) {
+    [openIds, unexpected] = [[], []];
+    return show([]);
+  }
   if (isReading) return;
 
   clearTimeout(timer);
   isReading = true;
-  let isAtWork = !operationsBar.hidden;
+  let isAtWork = openIds.length > 0;
   try {
     // With a token of its own, this request never asks the user to sign in again.
     const token = await session.token();
     if (!token) return;
 
     const { operations } = await api.get("/operations", { limit: 4 * SHOWN_MAX }, { token });
+    await readEnds(operations, token);
     if (session.user()?.id === user) show(operations);
     isAtWork = operations.some(({ status }) => status !== "WAITING");
   } catch {

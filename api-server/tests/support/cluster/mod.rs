@@ -11,6 +11,7 @@
 //! - Its tasks run on the runtime of the test, and end with the last handle.
 //! - Everything that is due by the clock is done before a call is served, and after each command.
 
+pub(crate) mod recovery;
 mod transport;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,10 +28,10 @@ use rowlock_core::{RecordKey, State};
 use rowlock_proto::version::ClusterVersion;
 use rowlock_testkit::node::{ADDRESS, LocalNode};
 
+use self::recovery::Switch;
 pub(crate) use self::transport::{BEHIND_MS, Faults, PANIC};
 use self::transport::{FaultyTransport, RETRY_MAX};
 use crate::crash_points::CrashPoint;
-use crate::support::recovery::Switch;
 
 /// Cheap to clone; all clones share one inventory. Used as a client, it is not affected by faults.
 #[derive(Clone, Debug)]

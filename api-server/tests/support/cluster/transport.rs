@@ -18,8 +18,8 @@ use rowlock_proto::v1::query::Kind as Query;
 use tokio::sync::oneshot;
 
 use super::Cluster;
+use super::recovery::Switch;
 use crate::crash_points::CrashPoint;
-use crate::support::recovery::Switch;
 
 /// Message of a panic: words such as only a user knows.
 pub(crate) const PANIC: &str = "opensesame, said ann@example.org";

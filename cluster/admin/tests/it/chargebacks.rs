@@ -1,6 +1,6 @@
 //! Tests of `src/chargebacks.rs`.
 
-use rowlock_cluster_admin::chargebacks::divided;
+use rowlock_cluster_admin::verify::chargebacks::divided;
 use rowlock_proto::BookingId;
 use rowlock_proto::v1::{self, ChargebackPart, PurchaseLink, PurchaseMember};
 use rowlock_proto::wire::IntoWire as _;

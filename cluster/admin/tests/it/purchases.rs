@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rowlock_cluster_admin::purchases::{Divided, divided};
+use rowlock_cluster_admin::verify::purchases::{Divided, divided};
 use rowlock_proto::BookingId;
 use rowlock_proto::v1::{self, PurchaseLink, PurchaseMember};
 

@@ -2,7 +2,7 @@
 
 use rowlock_client::attributes::Holder;
 use rowlock_client::shared_attributes::season_holder;
-use rowlock_cluster_admin::renewals::{Fault, divided};
+use rowlock_cluster_admin::verify::renewals::{Fault, divided};
 use rowlock_proto::v1::{self, RenewalDate};
 use rowlock_proto::wire::IntoWire as _;
 use rowlock_proto::{BookingId, BookingLocator, Slot};

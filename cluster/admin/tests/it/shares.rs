@@ -1,6 +1,6 @@
 //! Tests of `src/shares.rs`.
 
-use rowlock_cluster_admin::shares::differences;
+use rowlock_cluster_admin::verify::shares::differences;
 use rowlock_proto::v1::{self, ChargeShare};
 
 fn share(from: u8, to: u8, amount: u64) -> ChargeShare {

@@ -3,6 +3,7 @@
 pub mod accounts;
 pub mod budgets;
 pub mod email_queue;
+pub mod operations;
 pub mod organisations;
 pub mod shifts;
 pub mod user_lists;

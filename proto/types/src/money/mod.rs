@@ -5,6 +5,7 @@ pub mod combined;
 pub mod moves;
 pub mod purchases;
 mod refund_report;
+pub mod reservations;
 pub mod seasons;
 
 use bincode::{Decode, Encode};

@@ -11,13 +11,10 @@
 //! - `imports`: orders that were sold in another system
 //! - `receipts`: receipts and their sequential numbers
 //! - `attributes`: descriptive data that no rule reads
-//! - `budgets`: daily counters of sellers
-//! - `collection`: expired sessions and links
-//! - `operations`: the table of changes that any server finishes
+//! - `directory`: daily budgets, expired sessions and links, operations, and shifts at the desk
 //! - `risk`: fraud review of orders
 //! - `restored_codes`: the versions of tickets after a restore
 //! - `rows`: users on disk, behind a bounded cache
-//! - `shifts`: tills and shifts at the desk
 //! - `waiting_room`: admission, and the draw recomputed from the feed alone
 //! - `waitlist`: large waitlists of a sold-out event
 //! - `terms`: the largest terms that an event may have
@@ -27,16 +24,14 @@
 
 mod attributes;
 mod best_available;
-mod budgets;
-mod collection;
 mod command_codes;
+mod directory;
 mod documents;
 mod fixture;
 mod goldens;
 mod imports;
 mod mass_expiry;
 mod money;
-mod operations;
 mod plan_changes;
 mod promises;
 mod receipts;
@@ -47,7 +42,6 @@ mod risk;
 mod rows;
 mod script;
 mod seasons;
-mod shifts;
 mod terms;
 mod user_bookings;
 mod waiting_room;

@@ -13,7 +13,6 @@ use api_base::problem::Problem;
 use api_base::time;
 use api_domain::owner::{StoredOrder, buyer_email};
 use api_domain::purchase::{Decision, Plan, Purchase, has_links, part_key};
-use rowlock_client::key::request_key;
 use rowlock_client::types::{EventId, RequestKey, ShardId};
 use rowlock_client::{Answered, Error};
 use rowlock_proto::ErrorCode;
@@ -25,6 +24,7 @@ use crate::app::{App, Call};
 use crate::auth::orders;
 use crate::money::payment::unfinished::settled_purchase;
 use crate::operations::{self, Origin};
+use crate::request::Request;
 
 /// Limit of the readings of a purchase that others keep changing.
 const READINGS_MAX: usize = 8;
@@ -187,7 +187,7 @@ pub(crate) async fn repair_if_divided(app: &App, purchase: &Purchase) -> Result<
 
 /// Returns false if the purchase stays divided.
 async fn repair(app: &App, purchase: &Purchase) -> Result<bool, Problem> {
-    let (root, key) = (purchase.root().id, request_key());
+    let (root, key) = (purchase.root().id, Request::of_repair().key());
     let Some(plan) = purchase.plan_repair(key) else { return Ok(false) };
     if !operations::is_available(app, root.slot()).await? {
         return Ok(false);

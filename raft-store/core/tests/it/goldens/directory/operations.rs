@@ -3,9 +3,9 @@
 use rowlock_types::CommandKind;
 use rowlock_types::operations::{OperationCommand, Standing};
 
+use crate::directory::operations::operation;
 use crate::fixture::World;
 use crate::goldens::{Golden, check_read, check_written, numbered_changes, numbered_commands};
-use crate::operations::operation;
 
 /// Leaves one operation open, and one finished.
 fn steps() -> [CommandKind; 3] {

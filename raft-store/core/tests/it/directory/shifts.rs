@@ -10,8 +10,8 @@ use rowlock_types::{
     SYSTEM, Tender,
 };
 
-use super::fixture::World;
-use super::goldens::{Golden, check_read, check_written, numbered_changes, numbered_commands};
+use crate::fixture::World;
+use crate::goldens::{Golden, check_read, check_written, numbered_changes, numbered_commands};
 
 const GALA: EventId = EventId(0x600d);
 const ORGANISATION: OrganisationId = OrganisationId(0);

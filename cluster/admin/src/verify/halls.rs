@@ -17,7 +17,7 @@ use rowlock_facts::attributes::values::Followed;
 use rowlock_facts::{attributes, hall_changes};
 use rowlock_proto::version::ClusterVersion;
 
-use crate::shares::PROBLEMS_MAX;
+use super::shares::PROBLEMS_MAX;
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 const CONCURRENT_READS_MAX: usize = 16;

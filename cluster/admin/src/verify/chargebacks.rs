@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use rowlock_proto::BookingId;
 use rowlock_proto::v1::{self, PurchaseMember};
 
+use super::shares::{PROBLEMS_MAX, busy_subjects};
 use crate::diagnosis::printable;
-use crate::shares::{PROBLEMS_MAX, busy_subjects};
 
 const ADVICE: &str = "A chargeback belongs to all dates of its payment, or their tickets stay valid and their money can be refunded \
                       twice. Have a manager send the chargeback again, with its reference and its whole amount, or reverse it \

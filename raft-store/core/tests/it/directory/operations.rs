@@ -6,7 +6,7 @@ use rowlock_types::operations::{
 };
 use rowlock_types::{CommandKind, SYSTEM};
 
-use super::fixture::World;
+use crate::fixture::World;
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 const FENCED: Result<(), ErrorCode> = Err(ErrorCode::ConsumerFenced);

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rowlock_proto::BookingId;
 use rowlock_proto::v1::{self, PurchaseMember};
 
-use crate::shares::{PROBLEMS_MAX, busy_subjects};
+use super::shares::{PROBLEMS_MAX, busy_subjects};
 
 const ADVICE: &str = "A restore can divide a purchase, so that old codes, links or an old address work again on some dates. \
                       API servers repair most of these when they start, so verify again then. Otherwise have a manager correct \

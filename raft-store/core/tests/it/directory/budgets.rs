@@ -6,8 +6,8 @@ use rowlock_proto::ids::{OrganisationId, UserId};
 use rowlock_types::budgets::{Charge, DAY_MS};
 use rowlock_types::{CommandKind, OrganisationCommand, SYSTEM};
 
-use super::fixture::{NEWEST, World};
-use super::goldens::{Golden, check_read, check_written, numbered_changes, numbered_commands};
+use crate::fixture::{NEWEST, World};
+use crate::goldens::{Golden, check_read, check_written, numbered_changes, numbered_commands};
 
 const SELLER: OrganisationId = OrganisationId(0x0a << 100);
 

@@ -9,13 +9,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rowlock_client::attributes::Holder;
-use rowlock_client::shared_attributes::season_holder;
+use rowlock_client::shared_attributes::season_subject;
 use rowlock_proto::BookingId;
 use rowlock_proto::v1::{self, RenewalDate};
 
+use super::shares::{PROBLEMS_MAX, busy_subjects};
 use crate::diagnosis::printable;
-use crate::shares::{PROBLEMS_MAX, busy_subjects};
 
 const ADVICE: &str = "A divided renewal can't be paid, and others can buy its seats on the dates that it lacks. API servers repair \
                       those of earlier releases, so verify again once they run. Otherwise open the renewal at the desk, or with \
@@ -75,8 +74,7 @@ pub fn divided(shards: &[v1::SharesReply], now_ms: u64) -> BTreeSet<Divided> {
 
     let busy = busy_subjects(shards);
     let is_under_way = |lead: &RenewalDate| {
-        let is_season_busy =
-            matches!(season_holder(&lead.season), Holder::Name(id) if busy.contains(&id[..]));
+        let is_season_busy = season_subject(&lead.season).is_some_and(|id| busy.contains(&id[..]));
         is_season_busy || busy.contains(&lead.booking[..])
     };
 

@@ -7,8 +7,8 @@ use rowlock_proto::ids::UserId;
 use rowlock_types::accounts::{COLLECT_ACCOUNTS_MAX, Purpose};
 use rowlock_types::{AccountCommand, CommandKind, Reply, SYSTEM, User};
 
-use super::fixture::{NEWEST, World};
-use super::goldens::{Golden, check_read, check_written, numbered_changes, numbered_commands};
+use crate::fixture::{NEWEST, World};
+use crate::goldens::{Golden, check_read, check_written, numbered_changes, numbered_commands};
 
 const ANNA: UserId = UserId(1);
 const TTL_MS: u64 = 60_000;
