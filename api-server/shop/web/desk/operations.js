@@ -7,11 +7,27 @@ import { number, ownZone, when } from "../shared/format.js";
 import * as session from "../shared/session.js";
 import { t } from "../shared/texts.js";
 
+/**
+ * @typedef {object} Operation
+ * @property {string} operationId
+ * @property {string} kind
+ * @property {string} status
+ * @property {{ done: number, total: number }} progress
+ * @property {string} [subject]
+ * @property {string} [dueAt]
+ * @property {string} [finishedAt]
+ * @property {string} [reason]
+ * @property {{ skippedDates?: unknown[] }} [outcome]
+ */
+
 const POLL_MS = 3_000;
 const FOLLOW_MS = 1_000;
 const SHOWN_MAX = 5;
 
-/** Names of the kinds of operations. Any other is shown as “A change”. */
+/**
+ * Names of the kinds of operations. Any other is shown as “A change”.
+ * @type {Record<string, string>}
+ */
 const KINDS = {
   "refund-dates": t("Refund of several dates"),
   "reseat-dates": t("New seats on several dates"),
@@ -55,25 +71,37 @@ const KINDS = {
   "disable-webhook": t("Change of the organisation"),
 };
 
-/** The desk's pages by the prefix of a subject's id. */
+/**
+ * The desk's pages by the prefix of a subject's id.
+ * @type {Record<string, string>}
+ */
 const PAGES = { bkg: "orders", evt: "events", ven: "halls" };
 const OUTAGES = ["unavailable", "unknown-outcome", "overloaded"];
 
-export const operationsBar = el("section.operations.stack.no-print", { "aria-label": t("Changes in progress"), hidden: true });
+export const operationsBar = el("section.operations.stack.no-print", {
+  "aria-label": t("Changes in progress"),
+  hidden: true,
+});
 
+/** @param {number} ms */
 const pause = (ms) => new Promise((done) => setTimeout(done, ms));
 
+/** @param {Operation} operation */
 function delayText({ reason }) {
   if (!reason) return t("No server is working on it at the moment.");
-  return OUTAGES.includes(reason) ? t("A part of the system does not answer.") : t("Its last attempt failed with the error “{0}”.", reason);
+  return OUTAGES.includes(reason)
+    ? t("A part of the system does not answer.")
+    : t("Its last attempt failed with the error “{0}”.", reason);
 }
 
+/** @param {Operation} operation */
 function title({ kind, subject }) {
   const name = KINDS[kind] ?? t("A change");
-  const page = PAGES[subject?.slice(0, 3)];
+  const page = PAGES[subject?.slice(0, 3) ?? ""];
   return el("strong", page ? el("a", { href: `#/${page}/${subject}` }, name) : name);
 }
 
+/** @param {Operation} operation */
 function notice(operation) {
   const { operationId, kind, status, progress, dueAt } = operation;
   const name = KINDS[kind] ?? t("A change");
@@ -81,48 +109,92 @@ function notice(operation) {
 
   return el(
     status === "OVERDUE" ? "div.notice.danger" : "div.notice",
-    el("p", title(operation), " · ", isCounted ? t("{0} of {1} done", number(progress.done), number(progress.total)) : t("in progress")),
+    el(
+      "p",
+      title(operation),
+      " · ",
+      isCounted ? t("{0} of {1} done", number(progress.done), number(progress.total)) : t("in progress"),
+    ),
     isCounted && el("progress", { max: progress.total, value: progress.done, "aria-label": name }),
     status === "WAITING" && el("p.small", t("It goes on by itself on {0}.", when(dueAt, ownZone()))),
-    status === "OVERDUE" && el("p.small", t("This is overdue."), " ", delayText(operation), " ", t("It will be finished without you. If this lasts, give the shop's operator this id: {0}", operationId)),
+    status === "OVERDUE" &&
+      el(
+        "p.small",
+        t("This is overdue."),
+        " ",
+        delayText(operation),
+        " ",
+        t("It will be finished without you. If this lasts, give the shop's operator this id: {0}", operationId),
+      ),
   );
 }
 
-/** A change that is over in a moment would only make the page jump, and the servers' own daily work is nobody's change. */
+/**
+ * A change that is over in a moment would only make the page jump, and the servers' own daily work is nobody's change.
+ * @param {Operation} operation
+ */
 function isWorthShowing({ kind, status, reason, progress }) {
   if (kind === "compare-payments") return status === "OVERDUE";
   return status !== "RUNNING" || reason !== undefined || progress.total > 1;
 }
 
-/** The ids in the last list, and the operations that have since ended otherwise than they were asked to. */
+/**
+ * The ids in the last list.
+ * @type {string[]}
+ */
 let openIds = [];
+/**
+ * The operations that were refused or have left out dates, until the clerk closes their notices.
+ * @type {Operation[]}
+ */
 let unexpected = [];
 
-/** If its server has died, no response tells the clerk how an operation ended, so the bar must. */
+/**
+ * If its server has died, no response tells the clerk how an operation ended, so the bar must.
+ * @param {Operation[]} operations
+ * @param {string} token
+ */
 async function readEnds(operations, token) {
   const ids = operations.map(({ operationId }) => operationId);
   const gone = openIds.filter((id) => !ids.includes(id));
   const ends = await Promise.allSettled(gone.map((id) => api.get(`/operations/${id}`, {}, { token })));
   openIds = ids;
 
-  const isUnexpected = ({ status, outcome }) => status === "REFUSED" || outcome?.skippedDates?.length > 0;
-  unexpected.push(...ends.filter((end) => end.status === "fulfilled").map((end) => end.value).filter(isUnexpected));
+  /** @param {Operation} operation */
+  const isUnexpected = ({ status, outcome }) => status === "REFUSED" || Boolean(outcome?.skippedDates?.length);
+  unexpected.push(
+    ...ends
+      .filter((end) => end.status === "fulfilled")
+      .map((end) => end.value)
+      .filter(isUnexpected),
+  );
 }
 
+/** @param {Operation} operation */
 function endNotice(operation) {
-  const text = operation.status === "REFUSED" ? t("It was refused, and has changed nothing.") : t("It has left out some dates. Check them before you hand over any money.");
+  const text =
+    operation.status === "REFUSED"
+      ? t("It was refused, and has changed nothing.")
+      : t("It has left out some dates. Check them before you hand over any money.");
   const close = () => {
     unexpected = unexpected.filter((other) => other !== operation);
     refreshOperations();
   };
-  return el("div.notice.danger", el("p", title(operation), " · ", text), el("button", { type: "button", onclick: close }, t("Close")));
+  return el(
+    "div.notice.danger",
+    el("p", title(operation), " · ", text),
+    el("button", { type: "button", onclick: close }, t("Close")),
+  );
 }
 
 let shownText = "";
 
+/** @param {Operation[]} operations */
 function show(operations) {
   // Overdue ones come first, so that the limit never hides them behind others.
-  const lasting = operations.filter(isWorthShowing).sort((one, other) => (other.status === "OVERDUE") - (one.status === "OVERDUE"));
+  const lasting = operations
+    .filter(isWorthShowing)
+    .sort((one, other) => Number(other.status === "OVERDUE") - Number(one.status === "OVERDUE"));
 
   // Rebuilding the same notices would take the focus from a link in them.
   const text = JSON.stringify([lasting, unexpected]);
@@ -130,9 +202,15 @@ function show(operations) {
   shownText = text;
 
   operationsBar.hidden = lasting.length === 0 && unexpected.length === 0;
-  fill(operationsBar, unexpected.map(endNotice), lasting.slice(0, SHOWN_MAX).map(notice), lasting.length > SHOWN_MAX && el("p.small.soft", t("More changes are in progress.")));
+  fill(
+    operationsBar,
+    unexpected.map(endNotice),
+    lasting.slice(0, SHOWN_MAX).map(notice),
+    lasting.length > SHOWN_MAX && el("p.small.soft", t("More changes are in progress.")),
+  );
 }
 
+/** @type {ReturnType<typeof setTimeout> | undefined} */
 let timer;
 let isReading = false;
 
@@ -153,6 +231,7 @@ export async function refreshOperations() {
     const token = await session.token();
     if (!token) return;
 
+    /** @type {{ operations: Operation[] }} */
     const { operations } = await api.get("/operations", { limit: 4 * SHOWN_MAX }, { token });
     await readEnds(operations, token);
     if (session.user()?.id === user) show(operations);
@@ -165,7 +244,12 @@ export async function refreshOperations() {
   if (isAtWork) timer = setTimeout(refreshOperations, POLL_MS);
 }
 
-/** Waits for the end of an operation, and returns it. `onProgress` gets it every second, until `signal` aborts the wait. */
+/**
+ * Waits for the end of an operation, and returns it. `onProgress` gets it every second, until `signal` aborts the wait.
+ * @param {string} operationId
+ * @param {(operation: Operation) => void} [onProgress]
+ * @param {AbortSignal} [signal]
+ */
 export async function followOperation(operationId, onProgress = () => {}, signal) {
   refreshOperations();
   for (;;) {
