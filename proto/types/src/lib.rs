@@ -54,12 +54,12 @@ pub use self::directory::organisations::{
 };
 pub use self::directory::user_lists::{Listing, UserListCommand, UserListView};
 pub use self::directory::{
-    accounts, budgets, email_queue, organisations, shifts, user_lists, webhooks,
+    accounts, budgets, email_queue, operations, organisations, shifts, user_lists, webhooks,
 };
 pub use self::documents::*;
 pub use self::lifecycle::{COLLECT_MAX, LifeCommand, PendingCancellation, TEND_MAX};
 pub use self::limits::*;
-pub use self::money::{MoneyChange, MoneyCommand, Tender, moves, purchases};
+pub use self::money::{MoneyChange, MoneyCommand, Tender, moves, purchases, reservations};
 pub use self::refusal::*;
 pub use self::reply::*;
 pub use self::rows::Subject;

@@ -2,16 +2,15 @@
 
 pub mod buyer_changes;
 pub mod buyer_details;
-mod buyer_notices;
 pub mod buyers;
 pub mod checkout;
 pub mod corrections;
 pub mod desk;
 pub mod details;
 pub mod fraud;
+pub(crate) mod held_codes;
 pub mod holds;
 pub mod imports;
-mod late_repeats;
 pub mod moves;
 pub mod new_codes;
 pub mod one_date;

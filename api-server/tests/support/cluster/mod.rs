@@ -11,6 +11,7 @@
 //! - Its tasks run on the runtime of the test, and end with the last handle.
 //! - Everything that is due by the clock is done before a call is served, and after each command.
 
+pub(crate) mod recovery;
 mod transport;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,6 +28,7 @@ use rowlock_core::{RecordKey, State};
 use rowlock_proto::version::ClusterVersion;
 use rowlock_testkit::node::{ADDRESS, LocalNode};
 
+use self::recovery::Switch;
 pub(crate) use self::transport::{BEHIND_MS, Faults, PANIC};
 use self::transport::{FaultyTransport, RETRY_MAX};
 use crate::crash_points::CrashPoint;
@@ -103,7 +105,12 @@ impl Cluster {
 
     /// Returns the client by which a server reaches the cluster.
     pub(crate) fn server_client(&self) -> Client {
-        client(Arc::new(FaultyTransport::new(self.clone())))
+        self.switched_client(Arc::default())
+    }
+
+    /// The same, for a server that `switch` can stop.
+    pub(crate) fn switched_client(&self, switch: Arc<Switch>) -> Client {
+        client(Arc::new(FaultyTransport::new(self.clone(), switch)))
     }
 
     pub(crate) fn clock_ms(&self) -> u64 {
@@ -141,6 +148,10 @@ impl Cluster {
     /// Returns the revision of the last change.
     pub(crate) async fn revision(&self) -> u64 {
         self.read(State::revision).await
+    }
+
+    pub(crate) async fn revision_of(&self, shard: ShardId) -> u64 {
+        self.site.state_of(shard).await.read(State::revision).unwrap()
     }
 
     /// All changes after a revision.
