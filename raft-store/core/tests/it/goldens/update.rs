@@ -1,6 +1,7 @@
 //! `UPDATE=1` adds goldens, and never rewrites or drops one.
 
 use std::fs;
+use std::path::Path;
 
 use super::file::{Entry, LINES, Layout, compare, read};
 use crate::recorded::LOGS;
@@ -72,17 +73,20 @@ fn repeated_name_fails_with_update_and_nothing_is_written() {
     check_refused(&[("b", "ff"), ("b", "02"), ("c", "03")], true, "`b` occurs twice");
 }
 
+/// Returns the text of a file, or of all files in a folder and its subfolders.
+fn text_under(path: &Path) -> String {
+    if path.is_file() {
+        return fs::read_to_string(path).unwrap();
+    }
+    fs::read_dir(path).unwrap().map(|entry| text_under(&entry.unwrap().path())).collect()
+}
+
 /// Otherwise a test could move to a new file, and leave the released bytes unchecked.
 #[test]
 fn every_golden_file_is_named_by_a_test() {
-    let paths =
-        |dir: std::path::PathBuf| fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
-    let groups = paths("tests/it/goldens".into()).filter(|path| path.is_dir());
-    let dirs = groups.chain(["tests/it".into(), "tests/it/goldens".into()]);
-    let sources = dirs.flat_map(paths).filter(|path| path.is_file());
-    let sources: String = sources.map(|path| fs::read_to_string(path).unwrap()).collect();
-    for path in paths("tests/goldens".into()) {
-        let name = path.file_name().unwrap().to_str().unwrap();
+    let sources = text_under(Path::new("tests/it"));
+    for entry in fs::read_dir("tests/goldens").unwrap() {
+        let name = entry.unwrap().file_name().into_string().unwrap();
         assert!(sources.contains(&format!("{name}\"")), "no test checks {name}");
     }
 }
