@@ -114,7 +114,8 @@ impl Client {
         let prepared = async {
             let joins =
                 Vec::from_iter(order.parts().map(|part| Box::pin(self.join_part(order, part))));
-            let parts = join_all(joins).await.into_iter().collect::<Result<_, _>>()?;
+            let parts: Vec<Order> = join_all(joins).await.into_iter().collect::<Result<_, _>>()?;
+            Box::pin(self.check_same_places(lead, &parts)).await?;
 
             let prepared = self.prepare_order(lead, attempt, CLUSTER, request_key()).await;
             prepared.map(|_| parts).map_err(|error| JoinError { booking: lead, error })
@@ -127,6 +128,28 @@ impl Client {
             tracing::debug!(%lead, %error, "aborting an order failed");
         }
         prepared
+    }
+
+    /// Refuses a renewal whose dates have different places, as a restore can leave them. No shard sees two dates, so they
+    /// are compared here, once all have joined and none can change.
+    async fn check_same_places(&self, lead: BookingId, parts: &[Order]) -> Result<(), JoinError> {
+        fn renewed_places(date: &Order) -> Option<(&[u32], &[u32])> {
+            let record = date.ledger.season.as_deref().filter(|record| record.renewal)?;
+            Some((&record.seats, &record.standing))
+        }
+
+        if parts.iter().all(|part| renewed_places(part).is_none()) {
+            return Ok(());
+        }
+
+        let read = self.from_replicas(Duration::ZERO).order(lead).await;
+        let first = read.map_err(|error| JoinError { booking: lead, error })?.value;
+        let differing = parts.iter().find(|part| renewed_places(part) != renewed_places(&first));
+        let Some(part) = differing else { return Ok(()) };
+
+        let detail = "the renewal has changed, and nothing was charged; check it, and pay again";
+        let error = Error::refused(ErrorCode::BookingStateConflict, detail.to_owned());
+        Err(JoinError { booking: part.id, error })
     }
 
     async fn join_part(&self, order: &CombinedOrder, part: OrderShare) -> Result<Order, JoinError> {

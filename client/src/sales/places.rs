@@ -43,7 +43,8 @@ impl Client {
             Kind::ReleasePlaces(v1::ReleasePlaces { booking: id.into_wire(), places })
         } => booking;
 
-        /// Transfers the ticket of a place to another user. `version` is that of the holder's ticket.
+        /// Transfers the ticket of a place to another user. `version` is that of the holder's ticket. While the event's
+        /// transfers are off, it is refused as `not-allowed`, unless `CLUSTER` takes back a ticket that was sent.
         ///
         /// Rights: the cluster accepts only the ticket's holder and `CLUSTER`.
         pub async fn transfer_ticket(id: BookingId, place: u32, version: u32, to: UserId) -> Booking {
@@ -98,8 +99,8 @@ impl Client {
     }
 
     /// Sets the buyer of a booking that belongs to somebody else; `None` deletes the buyer. The buyer never appears in
-    /// the feed. Safe to repeat. A new buyer is refused for a sold booking whose purchase has others: an API server changes
-    /// those together.
+    /// the feed. Safe to repeat. Both are refused for a sold booking whose purchase has others: an API server changes those
+    /// together.
     ///
     /// Rights: the cluster accepts only the booking's user and `CLUSTER`.
     pub async fn set_buyer(

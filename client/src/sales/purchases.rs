@@ -11,15 +11,17 @@ use rowlock_proto::v1::purchase_command::Kind as Step;
 use rowlock_proto::v1::query::Kind as Ask;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::v1::reply::Kind as Reply;
-use rowlock_proto::{BookingId, EventId, ShardId, v1};
+use rowlock_proto::{BookingId, ErrorCode, EventId, ShardId, v1};
 use rowlock_types::imports::BarcodeHash;
+use rowlock_types::purchases::NO_EPOCH;
 pub use rowlock_types::purchases::{
     Card, ChangeAction, ChangeTarget, Departure, NewCard, PendingChange, PurchaseRecord,
 };
 
 use crate::model::error::Error;
-use crate::model::principal::Principal;
-use crate::model::types::{Answered, Buyer};
+use crate::model::key::request_key;
+use crate::model::principal::{CLUSTER, Principal};
+use crate::model::types::{Answered, Booking, Buyer};
 use crate::sales::buyers::Order;
 use crate::transport::calls::commands;
 use crate::transport::client::Client;
@@ -55,6 +57,26 @@ fn command(step: Step) -> Kind {
 
 #[doc(hidden)]
 impl Client {
+    /// Deletes the buyer of one booking, also if its purchase has others. The caller must reach those too, by repeating
+    /// its work until it is done.
+    ///
+    /// Rights: the cluster accepts only the booking's user and `CLUSTER`.
+    pub async fn forget_buyer(
+        &self,
+        id: BookingId,
+        principal: impl Into<Principal>,
+    ) -> Result<Answered<Booking>, Error> {
+        // Cluster version 4 ignores an erasure without an epoch, but accepts this command for every booking.
+        match self.set_buyer(id, None, principal).await {
+            Err(error) if error.code() == Some(ErrorCode::NotAllowed) => {}
+            deleted => return deleted,
+        }
+
+        let erasure = ChangePart::new(NO_EPOCH, ChangeAction::Erase);
+        let erased = Box::pin(self.follow_change(id, erasure, CLUSTER, request_key())).await?;
+        Ok(erased.map(|order| order.booking))
+    }
+
     commands! {
         principal: impl Into<Principal>;
 

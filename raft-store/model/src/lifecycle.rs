@@ -187,10 +187,18 @@ impl Model {
         if event.state == EventState::Cancelled {
             return refuse(ErrorCode::EventStateConflict);
         }
-        event.opens_ms = update.opens_ms.unwrap_or(event.opens_ms);
         if let Some(date_ms) = update.date_ms.filter(|&it| it != event.date_ms) {
-            event.move_to(date_ms, now_ms);
+            let mut moved = event.clone();
+            moved.move_to(date_ms, now_ms);
+            if let Some(refusal) = event.check_new_times(&moved, now_ms) {
+                return refusal;
+            }
+            if event.terms.run_time_ms.is_some_and(|claimed_ms| claimed_ms != date_ms) {
+                return refuse(ErrorCode::EventStateConflict);
+            }
+            *event = moved;
         }
+        event.opens_ms = update.opens_ms.unwrap_or(event.opens_ms);
         event.ttl_ms = update.ttl_ms.unwrap_or(event.ttl_ms);
         event.limit = update.limit.unwrap_or(event.limit);
         Response::Done
@@ -216,13 +224,21 @@ impl Model {
                 event.pause_reason.clear();
             }
             LifecycleAction::End if selling || event.state == EventState::Ended => {
+                if let Some(refusal) = event.check_renewals_end_by(now_ms, now_ms) {
+                    return refusal;
+                }
                 event.state = EventState::Ended;
                 (event.end_unannounced, event.before_end) = (false, None);
                 event.pause_reason.clear();
             }
             LifecycleAction::SetEnd { ends_ms } if event.ends_ms == *ends_ms => {}
             LifecycleAction::SetEnd { ends_ms } if !event.is_closed_for_good() => {
-                event.set_end(*ends_ms, now_ms);
+                let mut changed = event.clone();
+                changed.set_end(*ends_ms, now_ms);
+                if let Some(refusal) = event.check_new_times(&changed, now_ms) {
+                    return refusal;
+                }
+                *event = changed;
             }
             LifecycleAction::SetDeskEnd { ends_ms }
                 if event.desk_ends_ms == *ends_ms || !event.is_closed_for_good() =>

@@ -184,6 +184,10 @@ impl Model {
         if !booking.is_paid() {
             return Err(ErrorCode::BookingStateConflict);
         }
+        if epoch == 0 && matches!(action, ChangeAction::Erase) {
+            self.apply_action(id, action);
+            return Ok(());
+        }
         if booking.purchase.epoch >= epoch {
             return Ok(());
         }

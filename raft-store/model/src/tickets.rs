@@ -150,7 +150,12 @@ impl Model {
                 return Response::Refused(ErrorCode::TicketRedeemed, Vec::new(), at_ms);
             }
         }
+        let are_transfers_off = self.events[event_no].terms.are_transfers_off;
         let booking = self.find_booking(event_no, number, 0).expect("its ticket was found");
+        let is_taken_back = user == 0 && holder != booking.user;
+        if are_transfers_off && to != holder && !is_taken_back {
+            return refuse(ErrorCode::NotAllowed);
+        }
         if to == holder && to == booking.user {
             if booking.is_part_of_purchase() {
                 return refuse(ErrorCode::NotAllowed);

@@ -10,6 +10,7 @@ use api_base::problem::Problem;
 use api_base::ticket_days::move_days;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+use rowlock_client::Error;
 use rowlock_client::life::DayMove;
 use rowlock_client::terms::Day;
 use rowlock_client::types::{
@@ -20,7 +21,7 @@ use serde::{Deserialize, Serialize};
 
 use super::code_dates::{self, MovedEnd};
 use super::run_times;
-use super::season_attributes::{require_sale_until_deadline, season_sale_end_ms};
+use super::season_rules::{foresee_sale_end, season_sale_end_ms};
 use crate::access::sold_by::{self, SoldBy};
 use crate::app::{App, Call};
 use crate::operations::{self, Goal, Next, Origin, Run, Subject};
@@ -78,7 +79,7 @@ impl Edit {
 
         // The end of the sale moves with the date.
         let ends_ms = date_ms.saturating_sub(event.spec.date_ms - season_sale_end_ms(event));
-        Box::pin(require_sale_until_deadline(app, event.id, ends_ms)).await?;
+        Box::pin(foresee_sale_end(app, event.id, ends_ms)).await?;
 
         let before = app.inventory.terms_summary(event.id).await?.value;
         operations::perform(app, Origin::of(call), self).await?;
@@ -166,7 +167,10 @@ async fn update(run: &Run, event: &Event, mut patch: EventPatch) -> Result<(), P
     let send = |key| inventory.reschedule_event(id, dates, days.clone(), *by, key);
     match request.once("reschedule", send).await {
         Ok(_) => Ok(()),
-        Err(error) if error.code() == Some(ErrorCode::EventStateConflict) => {
+        // A refusal with a limit names the deadline of open renewals, which no further try would pass.
+        Err(Error::Refused(refusal))
+            if refusal.code == ErrorCode::EventStateConflict && refusal.limit == 0 =>
+        {
             if inventory.event(id).await?.value.state == EventState::Cancelled {
                 return Ok(());
             }

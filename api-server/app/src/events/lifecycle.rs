@@ -10,7 +10,7 @@ use utoipa::ToSchema;
 
 use super::managed::position_of;
 use super::sale_end::SetSaleEnd;
-use super::season_attributes::require_sale_until_deadline;
+use super::season_rules::foresee_sale_end;
 use crate::app::Call;
 use crate::fields::{REASON_BYTES_MAX, check_text, parse_time, parse_time_or_zero};
 use crate::operations::{self, Origin};
@@ -73,7 +73,7 @@ pub async fn resume(call: &Call, event: EventId) -> Result<Position, Problem> {
 }
 
 pub async fn end(call: &Call, event: EventId) -> Result<Position, Problem> {
-    Box::pin(require_sale_until_deadline(&call.app, event, 0)).await?;
+    Box::pin(foresee_sale_end(&call.app, event, 0)).await?;
     position_of(
         event,
         call.app.inventory.end_sales(event, call.caller.user, call.request.key()).await,
@@ -108,7 +108,7 @@ pub async fn set_end(call: &Call, event: &Event, new: SaleEnd) -> Result<(), Pro
     let desk_ms = desk_sale_end_date.map(|it| parse_time_or_zero("deskSaleEndDate", it.as_deref()));
     let desk_ms = desk_ms.transpose()?;
     if ends_ms != 0 {
-        Box::pin(require_sale_until_deadline(app, event.id, ends_ms)).await?;
+        Box::pin(foresee_sale_end(app, event.id, ends_ms)).await?;
     }
 
     let goal = SetSaleEnd {

@@ -10,6 +10,8 @@
 //! - The claimant has moved on or was cancelled: a claim that is not pending only says which event to ask.
 //! - An event is moved while it becomes the first date of a run: a run has that event's id, so it claims the same name.
 //! - Stored dates have no claims: the search index knows them.
+//! - A program moves a date without a claim: the core refuses every time but the one in the date's own attribute, which is
+//!   set once the claim is won.
 
 use api_base::i18n::Language;
 use api_base::problem::Problem;
@@ -18,7 +20,7 @@ use api_domain::now::Now;
 use rowlock_client::operations::OperationFilter;
 use rowlock_client::types::{Event, EventId, EventState};
 use rowlock_client::{Answered, Error};
-use rowlock_facts::attributes::keys::event::RUN;
+use rowlock_facts::attributes::keys::event::{RUN, RUN_CLAIMED_TIME};
 use rowlock_facts::attributes::keys::run_time_claim::{ATTEMPT, EVENT, PENDING_UNTIL};
 use rowlock_facts::attributes::names::RunTimeClaim;
 use rowlock_facts::attributes::{AttributesOf, Patch};
@@ -50,10 +52,25 @@ pub(super) async fn move_date(
     change: impl Future<Output = Result<(), Problem>>,
 ) -> Result<(), Problem> {
     let app = &step.app;
-    let run = app.fresh_attributes(event.id).await?.get(RUN)?.unwrap_or(event.id);
-    let old = RunTime { step, run, date_ms: event.spec.date_ms };
+    let run: Option<EventId> = app.fresh_attributes(event.id).await?.get(RUN)?;
+    let old = RunTime { step, run: run.unwrap_or(event.id), date_ms: event.spec.date_ms };
     let left = app.fresh_attributes(old.holder()).await?;
-    RunTime { date_ms, ..old }.give_to(event.id, change).await?;
+
+    let moving = async {
+        if run.is_none() {
+            return change.await;
+        }
+
+        show_claim(step, event.id, Some(date_ms)).await?;
+        let changed = change.await;
+        if changed.as_ref().is_err_and(|problem| !problem.status().is_server_error()) {
+            // The claim is given up, so no program may move the date to that time later.
+            show_claim(step, event.id, None).await?;
+        }
+        changed
+    };
+    RunTime { date_ms, ..old }.give_to(event.id, Box::pin(moving)).await?;
+
     if left.get_or_log(EVENT) == Some(event.id)
         && !left.has(PENDING_UNTIL)
         && old.is_not_time_of(event.id).await
@@ -62,6 +79,12 @@ pub(super) async fn move_date(
         drop(old.replace(&left, &Claim::default()).await);
     }
     Ok(())
+}
+
+/// Tells the core which time a date has claimed.
+async fn show_claim(step: &Run, id: EventId, date_ms: Option<u64>) -> Result<(), Problem> {
+    let patch = Patch::default().set_or_remove(RUN_CLAIMED_TIME, date_ms);
+    Ok(step.app.set_attributes(id, patch, step.by, step.request.step_key()).await?)
 }
 
 impl RunTime<'_> {

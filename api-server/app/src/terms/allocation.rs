@@ -15,9 +15,9 @@ use super::limits::SetLimits;
 use super::reading;
 use crate::app::{App, Call};
 use crate::events::managed::position_of;
+use crate::events::season_rules::require_records_for_channel;
 use crate::fields::{CODE_BYTES_MAX, check_text, check_unique};
 use crate::operations::{self, Origin};
-use crate::seasons::guards;
 use crate::terms::codes::{self, ExistingCodes};
 
 /// Maximum access codes added or revoked per request; the core has the same limit.
@@ -63,14 +63,14 @@ pub async fn put_channel(
     channel: Channel,
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
-    guards::require_ordinary_channel(app, event, &channel.name).await?;
+    require_records_for_channel(app, event, &channel.name).await?;
     let changed = app.inventory.put_channel(event, channel, caller.user, request.key());
     position_of(event, changed.await)
 }
 
 pub async fn release_channel(call: &Call, event: EventId, name: &str) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
-    guards::require_ordinary_channel(app, event, name).await?;
+    require_records_for_channel(app, event, name).await?;
     let changed = app.inventory.release_channel(event, name, caller.user, request.key());
     position_of(event, changed.await)
 }
@@ -82,6 +82,7 @@ pub async fn allocate_seats(
     seats: &[u32],
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
+    app.hold_renewals_on(event).await?;
     let changed = app.inventory.keep_seats(event, channel, seats, caller.user, request.key());
     position_of(event, changed.await)
 }
@@ -92,6 +93,7 @@ pub async fn deallocate_seats(
     seats: &[u32],
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
+    app.hold_renewals_on(event).await?;
     let changed = app.inventory.free_seats(event, seats, caller.user, request.key());
     position_of(event, changed.await)
 }
@@ -138,7 +140,7 @@ pub async fn add_codes(
     };
     check_codes(&codes)?;
     let uses_max = parse_limit("maxUses", max_uses)?;
-    guards::require_ordinary_channel(app, event, channel).await?;
+    require_records_for_channel(app, event, channel).await?;
     let mut existing = ExistingCodes::access_codes(app, event).await?;
     let codes = codes.iter().map(|code| existing.add(code));
     let mut codes = codes.collect::<Result<Vec<_>, _>>()?;
@@ -169,6 +171,7 @@ pub async fn block_seats(
     reason: &str,
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
+    app.hold_renewals_on(event).await?;
     let changed = app.inventory.block_seats(event, seats, reason, caller.user, request.key());
     position_of(event, changed.await)
 }
@@ -202,6 +205,7 @@ pub async fn block_places(
     reason: &str,
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
+    app.hold_renewals_on(event).await?;
     let changed =
         app.inventory.block_places(event, area, count, reason, caller.user, request.key());
     position_of(event, changed.await)

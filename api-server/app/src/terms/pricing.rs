@@ -17,9 +17,9 @@ use super::reading;
 use crate::app::Call;
 use crate::events::details;
 use crate::events::managed::{ManagedEvent, position_of};
+use crate::events::season_rules::require_records;
 use crate::events::taxes::Taxes;
 use crate::fields::{check_unique, parse_label, parse_list, without_controls};
-use crate::seasons::guards;
 use crate::terms::codes::{self, ExistingCodes};
 
 /// Maximum fees per event; the core has the same limit.
@@ -71,7 +71,7 @@ pub async fn set_ticket_types(
 ) -> Result<Answered<EventTerms>, Problem> {
     let Call { app, caller, request } = call;
     check_unique(types.iter().map(|it| &it.name), |at| format!("ticketTypes[{at}].name"))?;
-    Box::pin(guards::require_concessions(app, event, &types)).await?;
+    require_records(app, event).await?;
     let changed = app.inventory.set_ticket_types(event, types, caller.user, request.key()).await;
     position_of(event, changed)?;
     reading::after_change(app, event).await

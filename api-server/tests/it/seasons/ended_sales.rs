@@ -1,11 +1,15 @@
-//! A season whose first date stops selling before the deadline of its renewals.
+//! A date of a season keeps its sale and its terms while subscribers need them. The season goes on once one has ended.
 
-use rowlock_client::CLUSTER;
 use rowlock_client::key::request_key;
-use rowlock_client::types::EventId;
+use rowlock_client::types::{EventId, EventPatch};
+use rowlock_client::{CLUSTER, Error};
+use rowlock_proto::ErrorCode;
+use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
+use super::concessions::season_with_concession;
 use super::renewals::pay;
+use crate::cluster::Cluster;
 use crate::harness::Server;
 use crate::support::seasons::{DAY_MS, Season, in_days, renewal_tokens, subscriber};
 
@@ -77,8 +81,72 @@ async fn cancellation_of_the_following_date_does_not_stop_the_season() {
 }
 
 #[tokio::test]
-async fn open_renewal_keeps_its_seats_if_a_program_ends_the_sale() {
+async fn program_cannot_end_or_shorten_a_sale_under_an_open_renewal() {
     let server = &Server::new();
+    let season = Season::open(server).await;
+    check!(season.offer(&json!([subscriber("ann", &[1])])).await => .kept == 1);
+    let (client, tomorrow_ms) = (&server.cluster, server.cluster.clock_ms() + DAY_MS);
+
+    for date in &season.events {
+        http!(server, "organiser" POST "/events/{date}/end"
+            => 409 "event-state-conflict", .detail has "can be renewed until");
+
+        let id: EventId = date.parse().unwrap();
+        let dates = (client.event(id).await.unwrap().value.spec.date_ms, tomorrow_ms);
+        let earlier = EventPatch { date_ms: Some(tomorrow_ms), ..EventPatch::default() };
+        let answers = [
+            client.end_sales(id, CLUSTER, request_key()).await,
+            client.set_sale_end(id, tomorrow_ms, CLUSTER, request_key()).await,
+            client.reschedule_event(id, dates, Vec::new(), CLUSTER, request_key()).await,
+            client.update_event(id, earlier, CLUSTER, request_key()).await,
+        ];
+
+        for answer in answers {
+            let Err(Error::Refused(refusal)) = answer else { panic!("{answer:?}") };
+            assert_eq!(refusal.code, ErrorCode::EventStateConflict);
+            assert!(refusal.limit > tomorrow_ms, "{refusal:?}");
+        }
+    }
+
+    server.cluster.advance(2 * DAY_MS);
+    check!(pay(server, &renewal_tokens(server, "ann").await[0], 100.0).await => 200);
+}
+
+#[tokio::test]
+async fn program_cannot_take_a_seasons_channel_or_concession_from_a_date() {
+    let server = &Server::new();
+    let season = season_with_concession(server).await;
+    let (client, id) = (&server.cluster, season.events[1].parse::<EventId>().unwrap());
+    let mut terms = client.terms(id, 0, 0).await.unwrap().value;
+    let (channel, adult) = (terms.channels.remove(0).0, terms.ticket_types.remove(0).0);
+
+    let codes = vec!["sunday-code".to_owned()];
+    let answers = [
+        client.release_channel(id, &channel.name, CLUSTER, request_key()).await,
+        client.add_codes(id, &channel.name, 0, codes, CLUSTER, request_key()).await,
+        client.put_channel(id, channel, CLUSTER, request_key()).await,
+        client.set_ticket_types(id, vec![adult], CLUSTER, request_key()).await,
+    ];
+
+    for answer in answers {
+        assert_eq!(answer.unwrap_err().code(), Some(ErrorCode::SeasonIndivisible));
+    }
+}
+
+#[tokio::test]
+async fn dates_are_protected_before_finalising_too() {
+    let server = &Server::of_cluster(&Cluster::at_version(ClusterVersion::V4), |_| {});
+    let season = Season::open(server).await;
+    check!(season.offer(&json!([subscriber("ann", &[1])])).await => .kept == 1);
+
+    let date = format!("/events/{}", season.events[1]);
+    http!(server, "organiser" POST "{date}/end" => 409 "event-state-conflict");
+    http!(server, "organiser" PUT "{date}/ticket-types" {"ticketTypes": []} => 409 "upgrade-not-finalized");
+}
+
+#[tokio::test]
+async fn open_renewal_keeps_its_seats_if_a_program_has_ended_the_sale_before_finalising() {
+    let server = &Server::of_cluster(&Cluster::at_version(ClusterVersion::V4), |_| {});
     let season = Season::open(server).await;
     let list = json!([subscriber("ann", &[1])]);
     check!(season.offer(&list).await => .kept == 1);

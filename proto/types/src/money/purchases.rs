@@ -37,7 +37,11 @@ pub enum PurchaseCommand {
     CarryCards { booking: BookingId, cards: Vec<NewCard> },
 }
 
-/// What a change does to one booking.
+/// The epoch of an erasure whose sender reaches all bookings by repeating its work, as the daily deletion of old data does.
+/// From cluster version 5 on, a booking always follows it, and keeps its own epoch.
+pub const NO_EPOCH: u32 = 0;
+
+/// The effect of a change on one booking.
 // The order of the variants is the stored format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
 #[wire(enumeration = ChangeAction)]

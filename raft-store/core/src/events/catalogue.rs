@@ -33,6 +33,10 @@ impl Context<'_> {
             }
             spec.prices.clone_from(&patch.prices);
         }
+        if let Some(to_ms) = patch.date_ms.filter(|&to_ms| to_ms != spec.date_ms) {
+            self.check_move(Move { from_ms: spec.date_ms, to_ms })?;
+        }
+
         let text = |old: &mut String, new: &Option<String>| {
             if let Some(new) = new {
                 old.clone_from(new);

@@ -11,6 +11,8 @@
 //!   processed it. Under cluster version 1 the end can't be moved after that.
 //! - From version 2 on, the clock ends only the online sale (`desk_sale.rs`), and a later end reopens it. An end by hand
 //!   is final.
+//! - From version 5 on, neither the sale's end nor the start is brought before the deadline of an open renewal, which
+//!   could not be paid then. Every date of a renewal has a hold, so each date decides this alone.
 //! - In a cancelled event, every confirmed booking is either ahead of the refund scan or in the list of late sales, so
 //!   each gets its refund. Its tickets are void from the cancellation on.
 //! - `Indexes::lifecycle_due` lists every event that has scheduled work, with the time at which that work is due.
@@ -25,13 +27,14 @@ use std::collections::BTreeSet;
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_types::{Answer, EventState, Reply};
+use rowlock_types::{Answer, EventState, Refusal, Reply};
 
 use super::context::Context;
 use super::event::Event;
 use crate::record_key::RecordKey;
 use crate::replay::Rules;
-use crate::request::refuse;
+use crate::request::{refuse, reject};
+use crate::seats::booking::Booking;
 
 /// The cause of the stored state `Ended`.
 // The order of the variants and of their fields is the stored format.
@@ -143,6 +146,22 @@ impl Event {
         }
     }
 
+    /// Returns the holds of renewals that can still be paid, or are being paid. It reads every booking, so only rare
+    /// commands may call it.
+    pub(crate) fn open_renewals(&self, now_ms: u64) -> impl Iterator<Item = &Booking> {
+        self.bookings().iter().filter(move |booking| {
+            let is_unpaid = booking.state().owns_seats() && !booking.state().was_sold();
+            let is_renewal = booking.season().is_some_and(|date| date.renewal);
+            is_unpaid && is_renewal && booking.expires_ms > now_ms
+        })
+    }
+
+    /// Returns the name of the season that a hold belongs to, which is also the name of its channel.
+    pub(crate) fn season_name(&self, hold: &Booking) -> &str {
+        let channel = self.terms.as_deref().and_then(|terms| terms.channel(hold.terms.channel));
+        channel.map_or("a season", |channel| &channel.name)
+    }
+
     /// Returns true if the event is cancelled and its refund scan is not finished.
     pub(crate) fn has_pending_refund_scan(&self) -> bool {
         self.state == EventState::Cancelled
@@ -172,7 +191,43 @@ impl Event {
     }
 }
 
+/// Returns the time from which no season ticket can include a date: its start, or an earlier end of its sale.
+fn season_sale_end_ms(date_ms: u64, sale_ends_ms: u64) -> u64 {
+    if sale_ends_ms == 0 { date_ms } else { sale_ends_ms.min(date_ms) }
+}
+
 impl Context<'_> {
+    /// Refuses a new start and end of sale that would shorten the time in which an open renewal can be paid.
+    pub(super) fn check_new_times(&self, date_ms: u64, sale_ends_ms: u64) -> Result<(), Refusal> {
+        let event = &*self.event;
+        let old_end_ms = season_sale_end_ms(event.spec.date_ms, event.lifecycle.sale_ends_ms);
+        let new_end_ms = season_sale_end_ms(date_ms, sale_ends_ms);
+
+        // Older data can have a sale that ends too early already. A change that does not make it worse is allowed.
+        if new_end_ms >= old_end_ms || old_end_ms <= self.outbox.clock.now_ms {
+            return Ok(());
+        }
+        self.check_no_renewal_after(new_end_ms)
+    }
+
+    /// Refuses if a renewal of a coming date can be paid after `ends_ms`. `limit` is the latest deadline.
+    fn check_no_renewal_after(&self, ends_ms: u64) -> Result<(), Refusal> {
+        let now_ms = self.outbox.clock.now_ms;
+        let is_over = self.event.spec.date_ms <= now_ms || self.is_closed_for_good();
+        if is_over || !self.outbox.rules().sale_outlasts_renewals() {
+            return Ok(());
+        }
+
+        let latest = self.event.open_renewals(now_ms).max_by_key(|hold| hold.expires_ms);
+        let Some(hold) = latest.filter(|hold| hold.expires_ms > ends_ms) else { return Ok(()) };
+        let detail = format!(
+            "{} has open renewals; this date can't take place or end its sale before their deadline",
+            self.event.season_name(hold)
+        );
+        let limit = hold.expires_ms;
+        reject(Refusal { limit, detail, ..Refusal::of(ErrorCode::EventStateConflict) })
+    }
+
     pub(crate) fn pause(&mut self, reason: &str) -> Answer {
         match self.event.state_at(self.outbox.clock.now_ms) {
             EventState::Draft | EventState::Cancelled | EventState::Ended => {
@@ -203,6 +258,7 @@ impl Context<'_> {
         match self.event.state_at(self.outbox.clock.now_ms) {
             EventState::Draft | EventState::Cancelled => refuse(ErrorCode::EventStateConflict),
             EventState::Published | EventState::Paused | EventState::Ended => {
+                self.check_no_renewal_after(self.outbox.clock.now_ms)?;
                 self.enter_ended(Ending::ByHand);
                 Ok(Reply::Done)
             }
@@ -255,6 +311,7 @@ impl Context<'_> {
             }
             EventState::Cancelled | EventState::Ended => refuse(ErrorCode::EventStateConflict),
             EventState::Draft | EventState::Published | EventState::Paused => {
+                self.check_new_times(self.event.spec.date_ms, ends_ms)?;
                 self.enter_state(self.event.state, |lifecycle| lifecycle.sale_ends_ms = ends_ms);
                 Ok(Reply::Done)
             }

@@ -15,8 +15,11 @@
 //! - The event was archived while it waited for a new date: it leaves the archive.
 //! - Another request moves the event or replaces its capacities first: `Reschedule` is refused.
 //! - Two days would become one, which could exceed an area's capacity: `Reschedule` is refused.
+//! - Two dates of a run get the same time, and so one seat two owners: from version 5 on, a date of a run takes only the
+//!   time that it has claimed. The dates lie in different shards, so an API server decides that claim.
 
 use rowlock_proto::error_code::ErrorCode;
+use rowlock_types::attributes::{RUN, RUN_CLAIMED_TIME};
 use rowlock_types::lifecycle::DayMove;
 use rowlock_types::terms::Day;
 use rowlock_types::{Answer, ChangeKind, EventState, Refusal, Reply, TermsChange};
@@ -26,7 +29,7 @@ use super::event::Event;
 use super::terms::Terms;
 use super::terms::days::named_days;
 use crate::record_key::RecordKey;
-use crate::request::refuse;
+use crate::request::{refuse, reject};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
@@ -121,11 +124,28 @@ impl Context<'_> {
             let detail = "the event's date or days have changed meanwhile: try again".to_owned();
             return Err(Refusal { detail, ..Refusal::of(ErrorCode::EventStateConflict) });
         }
+        self.check_move(moved)?;
+
         self.event.spec.date_ms = to_ms;
         self.follow_date(moved, days);
         self.note_new_date(moved);
         self.event_changed();
         Ok(Reply::Done)
+    }
+
+    /// Refuses a new date that the event's open renewals or its run do not allow.
+    pub(super) fn check_move(&self, moved: Move) -> Result<(), Refusal> {
+        self.check_new_times(moved.to_ms, moved.shift(self.event.lifecycle.sale_ends_ms))?;
+
+        let attributes = &self.event.attributes;
+        let is_claimed = attributes.parse::<u64>(RUN_CLAIMED_TIME) == Some(moved.to_ms);
+        if is_claimed || !attributes.has(RUN) || !self.outbox.rules().run_date_claims_its_time() {
+            return Ok(());
+        }
+
+        let detail = "the event is a date of a run, which may have another at that time; use PATCH \
+                      /events/{eventId} of an API server";
+        reject(Refusal { detail: detail.to_owned(), ..Refusal::of(ErrorCode::EventStateConflict) })
     }
 
     /// Moves the times of an event whose date was changed by a command that names no days.

@@ -110,6 +110,11 @@ impl Context<'_> {
 
         self.check_sale_continues(booking, booking.terms.desk)?;
         self.event.check_no_grace_period()?;
+        if let Some(date) = booking.season() {
+            // No date has a record of its season before version 5, so older logs replay as they did.
+            self.event.check_season_open(&date.season)?;
+        }
+
         let total = self.event.total_of(booking);
         if amount != total {
             let refusal = Refusal { limit: total, ..Refusal::of(ErrorCode::AmountMismatch) };

@@ -14,7 +14,7 @@
 //! - A chargeback or a review bars them just then: from version 4 on they get new codes too, since the bar can be lifted.
 //! - Their reader is inside: from version 5 on that code is replaced too, or it would admit again after a check-out.
 //! - A program changes one booking of several: from version 5 on that is refused, since the others would keep the old
-//!   address, codes and cards. `purchase_changes.rs` has the way for them. A buyer can always be deleted.
+//!   address, codes and cards. `purchase_changes.rs` has the way for them, also to delete the buyer.
 //! - Their reader has sent them on: a seller recalls them in the same command, so that none can be sent in between.
 //!
 //! Invariant: every buyer and every note belongs to a booking that has not been garbage-collected.
@@ -54,7 +54,7 @@ pub(super) struct BuyerChange<'a> {
     pub codes: Codes,
 }
 
-/// What a change of the buyer does to the tickets.
+/// The effect of a change of the buyer on the tickets' codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Codes {
     /// The buyer's codes are replaced if their email address is.
@@ -65,7 +65,7 @@ pub(super) enum Codes {
     Recall,
 }
 
-/// What a renewal of the buyer's codes does to the tickets that others hold.
+/// The effect of new codes for the buyer on the tickets that others hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SentTickets {
     Keep,
@@ -135,8 +135,7 @@ impl Context<'_> {
         require(is_desk_sale || correction != Some(Correction::KeepCodes), ErrorCode::NotAllowed)?;
 
         // The checkout repeats the buyer that a booking has, also after the sale.
-        let is_new_buyer = buyer.is_some() && buyer != self.event.buyers.get(seq);
-        if is_new_buyer || correction.is_some() {
+        if buyer != self.event.buyers.get(seq) || correction.is_some() {
             self.check_whole_purchase(booking)?;
         }
 
@@ -160,8 +159,8 @@ impl Context<'_> {
         let is_part = booking.state().was_sold() && has_links;
 
         if is_part && self.outbox.rules().purchase_changes_as_whole() {
-            let detail = "the booking's purchase has other bookings, which must change with it; use PUT \
-                          /bookings/{bookingId}/buyer or POST /bookings/{bookingId}/new-codes of an API server";
+            let detail = "the booking's purchase has other bookings, which must change with it; use PUT or \
+                          DELETE /bookings/{bookingId}/buyer or POST /bookings/{bookingId}/new-codes of an API server";
             return Err(Refusal {
                 detail: detail.to_owned(),
                 ..Refusal::of(ErrorCode::NotAllowed)

@@ -31,7 +31,7 @@ use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::BookingId;
 use rowlock_types::access::ReplacementCause;
-use rowlock_types::purchases::{ChangeAction, NewCard, PendingChange};
+use rowlock_types::purchases::{ChangeAction, NO_EPOCH, NewCard, PendingChange};
 use rowlock_types::{Answer, Buyer, ChangeKind, Refusal, invalid};
 
 use super::buyers::{BuyerChange, Codes, SentTickets};
@@ -102,6 +102,12 @@ impl Context<'_> {
             BookingState::Held | BookingState::Released | BookingState::Expired => {
                 return refuse(ErrorCode::BookingStateConflict);
             }
+        }
+        if (epoch, action) == (NO_EPOCH, ChangeAction::Erase)
+            && self.outbox.rules().purchase_changes_as_whole()
+        {
+            self.apply_action(id, action, None)?;
+            return self.booking_answer(id);
         }
         if self.event.purchases.epoch_of(seq) >= epoch {
             return self.booking_answer(id);

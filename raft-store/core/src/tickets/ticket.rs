@@ -11,11 +11,13 @@
 //! - The place was refunded, its ticket voided, or the event cancelled: there is no ticket any more.
 //! - The payment is not captured yet, or was charged back: the ticket is refused until that changes.
 //! - The order awaits a fraud review (`risk.rs`): the ticket is refused until then.
+//! - The organiser has turned transfers off: from version 5 on, the ticket stays with its holder, or is taken back.
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_types::access::ReplacementCause;
+use rowlock_types::attributes::TRANSFERS_OFF;
 use rowlock_types::risk::RiskNote;
 use rowlock_types::terms::Day;
 use rowlock_types::{Answer, ChangeKind, EventState, Redeemed, Refusal, SYSTEM, Ticket};
@@ -151,6 +153,12 @@ impl Context<'_> {
             self.check_transferable(id, place, &ticket)?;
         }
 
+        // The core does not know who sent a ticket, so the cluster's own user takes it back for them.
+        let is_taken_back = principal == SYSTEM && holder != buyer;
+        if to != holder && !is_taken_back {
+            self.check_transfers_on()?;
+        }
+
         let ends_links = to == holder && holder == buyer;
         if ends_links {
             self.check_whole_purchase(self.event.find_booking(id)?)?;
@@ -164,6 +172,15 @@ impl Context<'_> {
             self.end_card_of(seq, place);
         }
         self.booking_answer(id)
+    }
+
+    fn check_transfers_on(&self) -> Result<(), Refusal> {
+        if !self.event.attributes.has(TRANSFERS_OFF) || !self.outbox.rules().transfers_can_be_off() {
+            return Ok(());
+        }
+
+        let detail = "the organiser does not allow tickets for this event to be sent to others";
+        reject(Refusal { detail: detail.to_owned(), ..Refusal::of(ErrorCode::NotAllowed) })
     }
 
     /// Returns a ticket with a code, if `holder` has it and is not its buyer.

@@ -26,6 +26,19 @@ pub struct Terms {
     pub access_codes: Vec<AccessCode>,
     /// Allocated seats, each with its channel.
     pub allocated: Vec<(u32, String)>,
+    pub seasons: Vec<DateSeason>,
+    pub are_transfers_off: bool,
+    /// The time that the event has claimed, if it is a date of a run.
+    pub run_time_ms: Option<u64>,
+}
+
+/// A season, as one of its dates records it. Its channel has its name.
+#[derive(Clone, Debug)]
+pub struct DateSeason {
+    pub name: String,
+    pub concessions: Vec<String>,
+    /// True if no hold or payment of the season may begin.
+    pub is_closed: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -100,6 +113,14 @@ pub struct BookingTerms {
     pub tax_lines: Vec<TaxLine>,
 }
 
+/// A fact that other rules read. An event takes it in every state.
+#[derive(Clone, Debug)]
+pub enum EventRecord {
+    Season(DateSeason),
+    TransfersOff(bool),
+    RunTime(Option<u64>),
+}
+
 #[derive(Clone, Debug)]
 pub enum TermsRequest {
     Limits { order: u32, held: u32, lapsed: u32, no_orphans: bool },
@@ -120,6 +141,7 @@ pub enum TermsRequest {
     AddPromotion(Promotion),
     ClosePromotion { code: String },
     ApplyPromotion { number: u32, user: u64, code: String },
+    Record(EventRecord),
 }
 
 /// A limit for some ticket types, on one day or without a day.

@@ -203,6 +203,7 @@ impl Event {
             return Ok(at);
         }
         check(self.cached_refusal(now_ms, (*user, *key), &request))?;
+        require(!self.is_season_closed(&date.season), ErrorCode::SalePaused, 0)?;
         self.check_season_sale(now_ms, hold)?;
 
         let cart =

@@ -6,6 +6,7 @@ mod best_available;
 mod capacities;
 mod plan_change;
 mod price;
+mod seasons;
 mod taxes;
 mod ticket_types;
 
@@ -426,7 +427,10 @@ impl Model {
         let Some(event) = self.events.get_mut(event_no) else {
             return refuse(ErrorCode::EventNotFound);
         };
-        if event.is_closed_for_good() {
+        if let Some(refusal) = event.check_seasons(request, now_ms) {
+            return refusal;
+        }
+        if event.is_closed_for_good() && !matches!(request, TermsRequest::Record(_)) {
             return refuse(ErrorCode::EventStateConflict);
         }
         match event.set_terms(request, now_ms) {
@@ -516,6 +520,7 @@ impl Event {
             TermsRequest::Capacities(capacities) => return self.set_capacities(capacities),
             TermsRequest::RefundPolicy(refund_policy) => terms.refund_policy = refund_policy,
             TermsRequest::Prices(prices) => self.prices = prices,
+            TermsRequest::Record(record) => self.store_record(record),
             TermsRequest::Channel(channel) => {
                 match terms.channels.iter_mut().find(|it| it.name == channel.name) {
                     None => terms.channels.push(channel),

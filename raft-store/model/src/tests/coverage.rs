@@ -26,6 +26,7 @@ fn every_command_is_sent_or_listed_with_a_reason() {
         plan_changes::plan_history,
         orders::order_history,
         orders::seasons::season_history,
+        orders::seasons::protection_history,
         payments::desk_refunds::desk_refund_history,
         payments::imports::import_history,
         payments::lost_refunds::lost_refund_history,

@@ -1,5 +1,7 @@
 //! Terms of sale, sent to both the inventory and the model.
 
+use rowlock_types::attributes::{AttributePatch, RUN, RUN_CLAIMED_TIME, TRANSFERS_OFF};
+use rowlock_types::money::season_records::{self, SeasonChannel, SeasonCommand};
 use rowlock_types::terms::{
     Capacity as RealCapacity, Channel as RealChannel, Day, Discount, Fee as RealFee, FeeKind,
     Limits, Promotion as RealPromotion, RefundPolicy as RealRefundPolicy, Tax as RealTax,
@@ -8,6 +10,7 @@ use rowlock_types::terms::{
 
 use super::ops::{access_code, cart, party, places, with_time_steps};
 use super::*;
+use crate::data::{DateSeason, EventRecord};
 
 /// An operation on the terms. The booking for a promotion is chosen later.
 #[derive(Clone, Debug)]
@@ -114,7 +117,7 @@ pub(super) fn tax() -> impl Strategy<Value = Tax> {
     (rate, any::<bool>(), scope)
 }
 
-fn ticket_types() -> impl Strategy<Value = Vec<TicketType>> {
+pub(super) fn ticket_types() -> impl Strategy<Value = Vec<TicketType>> {
     let fixed = prop_oneof![1 => Just(Vec::new()), 1 => Just(vec![6, 0]), 1 => Just(vec![0, 9])];
     let share = prop_oneof![Just(10_000_u64), Just(5_000), Just(3_333), Just(0)];
     let ticket_type = (fixed, share, small_limit(3), prop::bool::weighted(0.3));
@@ -253,6 +256,26 @@ fn real_indexes(indexes: &[usize]) -> Vec<u32> {
     indexes.iter().map(|&index| u32::try_from(index).unwrap()).collect()
 }
 
+fn record_command(event_no: usize, record: EventRecord) -> CommandKind {
+    let event = event_id(event_no);
+    let patch = match record {
+        EventRecord::Season(DateSeason { name, concessions, is_closed }) => {
+            let (season, channel) = (name.clone(), name);
+            let season =
+                Box::new(season_records::DateSeason { season, channel, concessions, is_closed });
+            let channel = SeasonChannel::Unchanged;
+            return CommandKind::Season(SeasonCommand::PutDate { event, season, channel });
+        }
+        EventRecord::TransfersOff(is_off) => {
+            AttributePatch::default().set_or_remove(TRANSFERS_OFF, is_off.then_some("off"))
+        }
+        EventRecord::RunTime(time_ms) => AttributePatch::default()
+            .set_or_remove(RUN, time_ms.map(|_| event))
+            .set_or_remove(RUN_CLAIMED_TIME, time_ms),
+    };
+    CommandKind::SetAttributes { holder: event.into(), patch: patch.into() }
+}
+
 pub(super) fn command(
     harness: &Harness,
     event_no: usize,
@@ -266,6 +289,7 @@ pub(super) fn command(
             let kind = CommandKind::Terms(TermsCommand::ApplyPromotion { booking, code });
             return (UserId(user.into()), 0, kind);
         }
+        TermsRequest::Record(record) => return (SYSTEM, 0, record_command(event_no, record)),
         TermsRequest::Limits { order, held, lapsed, no_orphans } => TermsCommand::SetLimits {
             event,
             limits: Limits {

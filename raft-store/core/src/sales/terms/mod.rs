@@ -8,6 +8,7 @@ pub(crate) mod channel;
 pub(crate) mod closing;
 pub(crate) mod orphan_seats;
 pub(crate) mod search;
+mod seasons;
 pub(crate) mod ticket_type;
 pub(crate) mod validate;
 

@@ -1,7 +1,7 @@
 //! Ticket types, such as adult, child and carer: their prices, and how many of each an order may have.
 //!
-//! A type's number never changes. Bookings refer to types by number, and store their own prices. So an organiser may
-//! change the types at any time, and nothing that is held or sold changes.
+//! A type's number never changes. Bookings refer to types by number, and store their own prices. So nothing that is held
+//! or sold changes with the types. Only a season needs some of them to stay (`seasons.rs`).
 //!
 //! The code handles these failures:
 //! - A request names no types: its places get the first type that is on sale and has not expired.
@@ -260,6 +260,8 @@ impl Context<'_> {
 
     /// Puts these types on sale, in this order. Places that are held or sold keep their types.
     pub(crate) fn set_ticket_types(&mut self, types: &[TicketType]) -> Answer {
+        self.check_types_of_seasons(types)?;
+
         let event = self.event_with_editable_terms()?;
         let categories = event.spec.prices.len();
         for it in types {

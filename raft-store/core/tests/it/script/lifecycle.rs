@@ -1,10 +1,11 @@
 //! Script commands for an event's lifecycle: `pause rain`, `resume`, `end`, `end at 60`, `lasts 30 90` (doors open 30 s
 //! before the event, which lasts 90 s), `cancel in 60`, `uncancel`, `tend 10` and `collect 10`. `end desk at 70` ends the
 //! desk's sale, and `move 100 500 100-200:500-600` reschedules the event with one of its days. `life` and `refunds`
-//! print the current state.
+//! print the current state. `attribute transfers off` sets an attribute of the event, or removes it without a value.
 
 use std::fmt::Write as _;
 
+use rowlock_types::attributes::AttributePatch;
 use rowlock_types::lifecycle::DayMove;
 use rowlock_types::terms::Day;
 use rowlock_types::{CommandKind, LifeCommand, SYSTEM};
@@ -34,6 +35,11 @@ impl Script {
             ("uncancel", []) => LifeCommand::RevokeCancellation { event },
             ("tend", [max]) => LifeCommand::Tend { max: small(max) },
             ("collect", [max]) => LifeCommand::Collect { event, max: small(max) },
+            ("attribute", [name, value @ ..]) => {
+                let patch = AttributePatch::default().set_or_remove(name, value.first()).into();
+                let set = CommandKind::SetAttributes { holder: event.into(), patch };
+                return self.apply(SYSTEM, key, set);
+            }
             ("life", []) => return self.show_lifecycle(),
             ("refunds", [after, limit]) => {
                 return self.show_refunds(small(after), usize::try_from(number(limit)).unwrap());

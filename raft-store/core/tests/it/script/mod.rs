@@ -424,7 +424,7 @@ impl Script {
             }
             [
                 verb @ ("pause" | "resume" | "end" | "lasts" | "tend" | "collect" | "life"
-                | "refunds" | "cancel" | "uncancel" | "move"),
+                | "refunds" | "cancel" | "uncancel" | "move" | "attribute"),
                 rest @ ..,
             ] => {
                 self.lifecycle(verb, rest, key);

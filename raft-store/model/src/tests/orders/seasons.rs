@@ -6,6 +6,7 @@ use rowlock_types::MoneyCommand;
 use rowlock_types::money::seasons as real;
 
 use super::{begin, is_held, order_op};
+use crate::data::{DateSeason, EventRecord, EventUpdate, LifecycleAction};
 use crate::tests::eviction::check_eviction;
 use crate::tests::histories::{Histories, check_accepted_and_refused, compare_histories};
 use crate::tests::moves::{Dice, booking_no, bookings, move_history};
@@ -358,6 +359,50 @@ pub(in crate::tests) fn season_history() -> Histories {
     ops::with_interleaved(sales, prop_oneof![season_op, order_op()], 4)
         .prop_map(|steps| channel_ops().into_iter().map(|op| (0, op)).chain(steps).collect())
         .boxed()
+}
+
+/// Generates a fact that protects a date, or a change that such a fact or an open renewal may refuse.
+fn protection_op() -> impl Strategy<Value = Op> {
+    let name = || prop::sample::select(SEASONS.to_vec()).prop_map(str::to_owned);
+    let time = || prop::sample::select(vec![20_000, DAY_MS, 200 * DAY_MS]);
+    let concessions = prop::sample::subsequence(vec!["adult".to_owned(), "child".to_owned()], 0..=1);
+
+    let record = prop_oneof![
+        (name(), concessions, any::<bool>()).prop_map(|(name, concessions, is_closed)| {
+            EventRecord::Season(DateSeason { name, concessions, is_closed })
+        }),
+        any::<bool>().prop_map(EventRecord::TransfersOff),
+        prop::option::of(time()).prop_map(EventRecord::RunTime),
+    ];
+    let terms = prop_oneof![
+        3 => record.prop_map(TermsRequest::Record),
+        1 => name().prop_map(|channel| TermsRequest::ReleaseChannel { channel }),
+        2 => terms::ticket_types().prop_map(TermsRequest::TicketTypes),
+    ];
+    let ending = prop_oneof![
+        1 => Just(LifecycleAction::End),
+        3 => time().prop_map(|ends_ms| LifecycleAction::SetEnd { ends_ms }),
+    ];
+
+    prop_oneof![
+        6 => (0_usize..2, terms).prop_map(|(event_no, request)| Request::Terms { event_no, request }),
+        1 => (0_usize..2, ending).prop_map(|(event_no, action)| Request::Lifecycle { event_no, action }),
+        1 => (0_usize..2, time()).prop_map(|(event_no, date_ms)| {
+            let to = EventUpdate { date_ms: Some(date_ms), ..EventUpdate::default() };
+            Request::UpdateEvent { event_no, to }
+        }),
+    ]
+    .prop_map(Op::Request)
+}
+
+/// Histories of season tickets whose dates are changed meanwhile.
+pub(in crate::tests) fn protection_history() -> Histories {
+    ops::with_interleaved(season_history(), protection_op(), 1)
+}
+
+#[test]
+fn changes_of_protected_dates_match_the_model() {
+    compare_histories(0x9a4d, 100_000, protection_history);
 }
 
 #[test]
