@@ -4,6 +4,7 @@
 //! encodings with these functions. All of it is a stored format, and never changes.
 
 use rowlock_proto::SeatMapHash;
+pub use rowlock_types::attributes::{RUN, RUN_CLAIMED_TIME, TRANSFERS_OFF};
 
 use super::attributes::{AttributePatch, Holder};
 
@@ -16,8 +17,6 @@ pub const SEASON_ID_PREFIX: &str = "ssn-";
 
 /// The kind of the name that holds a season's attributes.
 pub const SEASON_KIND: &str = "season";
-pub const RENEWAL_DATE: &str = "renewal-date";
-pub const RENEW_UNTIL: &str = "renew-until";
 
 pub fn season_holder(season: &str) -> Holder {
     Holder::name(SEASON_KIND, season)

@@ -1,6 +1,7 @@
 """Runs an API server with settings of its own on the nodes of a playground."""
 
 import contextlib
+import subprocess
 from collections.abc import Iterator
 from dataclasses import replace
 
@@ -13,7 +14,7 @@ from harness.values import JsonObject
 
 
 @contextlib.contextmanager
-def api_server(playground: Playground, name: str, more_flags: JsonObject) -> Iterator[None]:
+def api_server(playground: Playground, name: str, more_flags: JsonObject) -> Iterator[subprocess.Popen[bytes]]:
     """The server listens on the playground's HTTP port. By default it sends neither emails nor webhook messages."""
     folder, ports = playground.folder, playground.ports
     flags = {
@@ -42,7 +43,7 @@ def api_server(playground: Playground, name: str, more_flags: JsonObject) -> Ite
                 return False
 
         wait_for("the API server to be ready", is_ready)
-        yield
+        yield server
 
 
 @contextlib.contextmanager

@@ -52,12 +52,29 @@ def slot_of(name: bytes) -> int:
     return value % SLOTS
 
 
+def command_of(kind: JsonObject) -> JsonObject:
+    return {"command": {"principal": encoded(0), "key": encoded(uuid.uuid4().int)} | kind}
+
+
 def execute(playground: Playground, slot: int, kind: JsonObject) -> None:
-    call(playground, slot, {"command": {"principal": encoded(0), "key": encoded(uuid.uuid4().int)} | kind})
+    call(playground, slot, command_of(kind))
+
+
+def refusal_code(playground: Playground, slot: int, kind: JsonObject) -> int | None:
+    """Sends a command, and returns the number of its error code, or None if it is accepted."""
+    refusal = send(playground, slot, command_of(kind)).get("refusal")
+    return int(refusal["code"]) if refusal else None
 
 
 def call(playground: Playground, slot: int, body: JsonObject) -> JsonObject:
-    """Sends a command or query that must be accepted, with the API server's certificate."""
+    """Sends a command or query that must be accepted."""
+    if "refusal" in (answer := send(playground, slot, body)):
+        raise Failure(f"{body}: {answer}")
+    return answer
+
+
+def send(playground: Playground, slot: int, body: JsonObject) -> JsonObject:
+    """Sends a command or query with the API server's certificate, and returns the leader's answer."""
     certs = playground.folder / "certs"
     flags = {
         "protocol": "grpc",
@@ -69,17 +86,17 @@ def call(playground: Playground, slot: int, body: JsonObject) -> JsonObject:
     }
     buf = [*BUF, "curl", *(f"--{flag}={value}" for flag, value in flags.items())]
 
-    def leader_accepts() -> JsonObject | None:
+    def leader_answers() -> JsonObject | None:
         for node in (it for it in range(3) if playground.is_running(f"node-{it + 1}")):
             url = f"https://127.0.0.1:{playground.ports.first_grpc + node}/rowlock.v1.Inventory/Execute"
             done = subprocess.run([*buf, url], capture_output=True, text=True, timeout=TIMEOUT, env=environment())
-            if done.returncode or "refusal" in (answer := json.loads(done.stdout)):
+            if done.returncode:
                 raise Failure(f"{body}: {done.stdout}{done.stderr}")
-            if "reply" in answer or "result" in answer:
+            if {"reply", "result", "refusal"} & (answer := json.loads(done.stdout)).keys():
                 return dict(answer)
         return None
 
-    return wait_for("a leader", leader_accepts)
+    return wait_for("a leader", leader_answers)
 
 
 def booking_slot(booking: JsonObject) -> int:

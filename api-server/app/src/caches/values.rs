@@ -11,8 +11,6 @@ use tokio::time::Instant;
 
 use super::single_flight::SingleFlight;
 
-/// Lifetime of cached values. The change feed evicts them sooner, unless it has a gap.
-const TTL: Duration = Duration::from_secs(60);
 /// Size of the cache. When the cache is full, all values are evicted.
 const VALUES_MAX: usize = 16_384;
 
@@ -24,8 +22,9 @@ pub struct DateLabel {
     pub prices: Option<(u64, u64)>,
 }
 
+/// Values live for `TTL_S` seconds. The change feed evicts most kinds sooner, unless it has a gap.
 #[derive(Debug)]
-pub struct ValueCache<K, T> {
+pub struct ValueCache<K, T, const TTL_S: u64 = 60> {
     entries: RwLock<Entries<K, T>>,
     reads: SingleFlight<K>,
 }
@@ -37,14 +36,14 @@ struct Entries<K, T> {
     invalidations: u64,
 }
 
-impl<K, T> Default for ValueCache<K, T> {
+impl<K, T, const TTL_S: u64> Default for ValueCache<K, T, TTL_S> {
     fn default() -> Self {
         let entries = Entries { by_key: HashMap::new(), invalidations: 0 };
         Self { entries: RwLock::new(entries), reads: SingleFlight::default() }
     }
 }
 
-impl<K: Copy + Debug + Eq + Hash, T: Clone> ValueCache<K, T> {
+impl<K: Copy + Debug + Eq + Hash, T: Clone, const TTL_S: u64> ValueCache<K, T, TTL_S> {
     /// Returns the cached value, or calls `read`.
     pub async fn get<E, F: Future<Output = Result<T, E>>>(
         &self,
@@ -61,7 +60,7 @@ impl<K: Copy + Debug + Eq + Hash, T: Clone> ValueCache<K, T> {
     fn cached(&self, key: K) -> Option<T> {
         let entries = self.entries.read().unwrap_or_else(PoisonError::into_inner);
         let (value, read) = entries.by_key.get(&key)?;
-        (read.elapsed() < TTL).then(|| value.clone())
+        (read.elapsed() < Duration::from_secs(TTL_S)).then(|| value.clone())
     }
 
     async fn read<E, F: Future<Output = Result<T, E>>>(

@@ -1,10 +1,11 @@
-//! Creates a season: its entry in the organiser's list, a channel on each date, and last its own record.
+//! Creates a season: its entry in the organiser's list, its record and a channel on each date, and last its facts.
 //!
 //! The code handles these failures:
 //! - A seat is taken on one date: it is kept on none.
 //! - A seat is sold while the others are being kept: the rest is kept without it.
 //! - The server crashes: the operation goes on. The first date has the season's id, so a repeat finds it.
 //! - A date refuses the channel: the operation takes the season off the other dates, and frees the seats that they kept.
+//! - The upgrade is finalised meanwhile: the migration may take the season for abandoned, so its dates are set up again.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,23 +17,25 @@ use api_domain::places::PlaceKind;
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, try_join_all};
 use rowlock_client::combined::BOOKINGS_MAX;
+use rowlock_client::seasons::SeasonFacts;
 use rowlock_client::types::{Event, EventId, OrganisationId, SeatState};
 use rowlock_client::{Answered, Principal};
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::SEASON_ID_PREFIX;
 use rowlock_facts::attributes::keys::event::{SEASONS, SOLD_BY_API};
 use rowlock_facts::attributes::keys::season_list::LAST_DATES;
-use rowlock_facts::attributes::keys::{SEASON_ID_PREFIX, season as key};
-use rowlock_facts::attributes::names::{SeasonList, SeasonRecord};
+use rowlock_facts::attributes::names::SeasonList;
 use rowlock_facts::attributes::values::Concession;
-use rowlock_facts::attributes::{AttributesOf, Patch};
-use rowlock_proto::ErrorCode;
+use rowlock_proto::{ErrorCode, RequestKey};
 use rowlock_types::attributes::KEYS_MAX;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use utoipa::ToSchema;
 
+use super::records::{dates as date_records, facts, typed_concessions};
 use super::removal::Footprint;
 use super::setup::{self, ConcessionPrices};
-use super::{Season, leftovers, stock, subject_of};
+use super::{Season, leftovers, stock, subject_of, unless_refused};
 use crate::access::{self, Permission};
 use crate::app::{App, Call};
 use crate::fields::{CODE_BYTES_MAX, check_id, parse_time_or_zero};
@@ -114,8 +117,8 @@ async fn id_of(call: &Call, first: EventId, name: &str) -> Result<String, Proble
     let Call { app, request, .. } = call;
     for (id, known) in app.fresh_attributes(first).await?.entries(SEASONS)? {
         if known == name {
-            let dates = app.fresh_attributes(SeasonRecord::of(&id)).await?.get(key::DATES)?;
-            if dates.is_none_or(|dates| dates.first() == Some(&first)) {
+            let facts = facts::read(app, &id).await?;
+            if facts.is_none_or(|facts| facts.dates.first() == Some(&first)) {
                 return Ok(id);
             }
         }
@@ -182,15 +185,28 @@ pub async fn create(call: &Call, new: NewSeason) -> Result<Answered<Season>, Pro
     check_id("name", &new.name, CODE_BYTES_MAX)?;
 
     let id = Box::pin(id_of(call, dates[0].id, &new.name)).await?;
-    match app.fresh_attributes(SeasonRecord::of(&id)).await?.get(key::REQUEST)? {
+    match facts::read(app, &id).await? {
         None => {
             let goal = Box::pin(plan(call, id.clone(), (dates, now_ms), new)).await?;
-            operations::perform(app, Origin::of(call), goal).await?;
+            Box::pin(carry_out(call, goal)).await?;
         }
-        Some(known) if known == request.id() => {}
+        Some(known) if known.request.0 == request.id() => {}
         Some(_) => return Err(already_exists()),
     }
     Season::read(app, &id).await
+}
+
+async fn carry_out(call: &Call, goal: CreateSeason) -> Result<(), Problem> {
+    let Call { app, caller, request } = call;
+    let was_stored = facts::is_typed(app, &goal.season.id).await?;
+    operations::perform(app, Origin::of(call), goal.clone()).await?;
+
+    // An operation that was not stored has not had the season to itself.
+    if !was_stored && facts::is_typed(app, &goal.season.id).await? {
+        let origin = Origin { key: request.for_part("again").key(), by: caller.user };
+        operations::perform(app, origin, CreateSeason { repeats_dates: true, ..goal }).await?;
+    }
+    Ok(())
 }
 
 /// Checks a new season, and returns the goal that creates it.
@@ -221,8 +237,9 @@ async fn plan(
         kept_until_ms: parse_time_or_zero("keepUntil", new.keep_until.as_deref())?,
         kept_seats: Vec::new(),
         request: request.id(),
+        repeats_dates: false,
     };
-    let season = Season::of(&goal.season.id, &goal.record(), dates, now_ms)?;
+    let season = Season::of(&goal.season.id, goal.facts(), dates, now_ms);
     check_dates(app, &season, &layouts).await?;
 
     let keeps_seats = new.keep_until.is_some() || new.keep_sections.is_some();
@@ -289,7 +306,7 @@ async fn add_to_list(run: &Run, season: &Season) -> Result<(), Problem> {
     Ok(app.set_attributes(list, patch, by, request.step_key()).await?)
 }
 
-#[derive(Debug, Deserialize, Serialize)]
+#[derive(Clone, Debug, Deserialize, Serialize)]
 pub(crate) struct CreateSeason {
     season: Footprint,
     prices: Vec<u64>,
@@ -302,28 +319,30 @@ pub(crate) struct CreateSeason {
     kept_seats: Vec<(u32, u32)>,
     /// The id of the request, by which the season's record recognises a repeat.
     request: u128,
+    /// True if the dates are set up even if the season exists.
+    repeats_dates: bool,
 }
 
 impl CreateSeason {
-    fn record(&self) -> AttributesOf<SeasonRecord> {
-        let record = AttributesOf::default()
-            .with(key::NAME, self.season.name.clone())
-            .with(key::DATES, self.season.dates.iter().copied().map(EventId).collect())
-            .with(key::PRICES, self.prices.clone())
-            .with(key::SEATS, self.common.0)
-            .with(key::AREAS, self.common.1)
-            .with(key::OPENS, self.opens_ms)
-            .with(key::KEPT_UNTIL, self.kept_until_ms)
-            .with(key::REQUEST, self.request);
-        if self.concessions.is_empty() {
-            return record;
+    fn facts(&self) -> SeasonFacts {
+        SeasonFacts {
+            name: self.season.name.clone(),
+            dates: self.season.dates.iter().copied().map(EventId).collect(),
+            prices: self.prices.clone(),
+            concessions: typed_concessions(&self.concessions),
+            common_seats: self.common.0,
+            common_areas: self.common.1,
+            opens_ms: self.opens_ms,
+            kept_until_ms: self.kept_until_ms,
+            request: RequestKey(self.request),
+            ..SeasonFacts::default()
         }
-        record.with(key::CONCESSIONS, self.concessions.clone())
     }
 
-    async fn set_up(&self, run: &Run) -> Result<(), Problem> {
+    async fn set_up_dates(&self, run: &Run) -> Result<(), Problem> {
         let (Run { app, request, .. }, by) = (run, Principal::seller(run.by));
-        let (id, record) = (&self.season.id, self.record());
+        let (id, facts) = (&self.season.id, self.facts());
+        let record = date_records::record_of(id, &facts);
 
         let (mut dates, mut now_ms) = (Vec::new(), 0);
         for &date in &self.season.dates {
@@ -331,12 +350,17 @@ impl CreateSeason {
             now_ms = time::now(found.at).ms();
             dates.push(Arc::new(found.value));
         }
-        let season = Season::of(id, &record, dates, now_ms)?;
+        let season = Season::of(id, facts, dates, now_ms);
 
         add_to_list(run, &season).await?;
         for date in &season.dates {
             let mark = Patch::default().set(SEASONS.of(id), season.name.clone());
             app.set_attributes(date.id, mark, by, request.step_key()).await?;
+
+            // The mark comes first, so that the migration finds a date whose shard is finalised later.
+            if operations::is_available(app, date.id.slot()).await? {
+                date_records::put(run, date.id, &record).await?;
+            }
         }
 
         let refusals = setup::put_channels(run, &season, self.kept_until_ms).await?;
@@ -344,10 +368,14 @@ impl CreateSeason {
             return Err(refusal);
         }
         let seats = Vec::from_iter(self.kept_seats.iter().flat_map(|&(first, last)| first..=last));
-        setup::keep(run, &season, &seats).await?;
+        setup::keep(run, &season, &seats).await.map(drop)
+    }
 
-        let patch = Patch::between(&AttributesOf::default(), &record).only_if(key::REQUEST, None);
-        Ok(app.set_attributes(SeasonRecord::of(id), patch, by, request.step_key()).await?)
+    async fn set_up(&self, run: &Run) -> Result<(), Problem> {
+        Box::pin(self.set_up_dates(run)).await?;
+
+        let by = Principal::seller(run.by);
+        Ok(Box::pin(facts::create(&run.app, &self.season.id, by, &self.facts())).await?)
     }
 
     async fn step(
@@ -355,11 +383,14 @@ impl CreateSeason {
         refusal: &mut Option<StoredRefusal>,
         run: &Run,
     ) -> Result<Next<()>, Problem> {
-        let stored = run.app.fresh_attributes(SeasonRecord::of(&self.season.id)).await?;
-        match stored.get(key::REQUEST)? {
-            Some(known) if known == self.request => return Ok(Next::Finished(())),
-            Some(_) => return Ok(Next::Refused(already_exists())),
-            None => {}
+        if let Some(known) = facts::read(&run.app, &self.season.id).await? {
+            if known.request.0 != self.request {
+                return Ok(Next::Refused(already_exists()));
+            }
+            if self.repeats_dates {
+                unless_refused(Box::pin(self.set_up_dates(run)).await)?;
+            }
+            return Ok(Next::Finished(()));
         }
 
         if let Some(refusal) = refusal.take() {

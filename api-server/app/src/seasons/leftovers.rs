@@ -4,20 +4,22 @@
 //! closing time that has long passed. An empty channel is not released at its closing time.
 
 use api_base::problem::Problem;
+use rowlock_client::seasons::SeasonChannel;
 use rowlock_client::terms::Channel;
 use rowlock_client::types::EventId;
 use rowlock_types::SEATS_PER_BLOCKING_MAX;
 
+use super::records::dates;
 use super::unless_refused;
 use crate::app::App;
 use crate::operations::Run;
 
 /// The closing time that tells a deleted season's channel from an organiser's own. It is stored, so it must not change.
-const CLOSED_MS: u64 = 1;
+pub(super) const CLOSED_MS: u64 = 1;
 
 /// Gives the seats of a season's channel to the sale of single tickets. A date that is over or cancelled refuses, and
 /// sells nothing any more.
-pub(super) async fn leave(run: &Run, date: EventId, name: &str) -> Result<(), Problem> {
+pub(super) async fn leave(run: &Run, date: EventId, id: &str, name: &str) -> Result<(), Problem> {
     let Run { app, request, by, .. } = run;
     let channels = app.inventory.terms(date, 0, 0).await?.value.channels;
     let Some((_, _, kept)) = channels.into_iter().find(|it| it.0.name == name) else {
@@ -27,8 +29,9 @@ pub(super) async fn leave(run: &Run, date: EventId, name: &str) -> Result<(), Pr
     for seats in kept.chunks(SEATS_PER_BLOCKING_MAX) {
         unless_refused(app.inventory.free_seats(date, seats, *by, request.step_key()).await)?;
     }
-    let channel = Channel { name: name.to_owned(), closes_ms: CLOSED_MS, ..Channel::default() };
-    unless_refused(app.inventory.put_channel(date, channel, *by, request.step_key()).await)?;
+
+    let close = SeasonChannel::KeepUntil { closes_ms: CLOSED_MS };
+    unless_refused(dates::change_channel(run, date, (id, name), close).await)?;
     Ok(())
 }
 

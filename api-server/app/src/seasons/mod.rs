@@ -1,6 +1,6 @@
 //! Seasons: the same places on several dates of one hall, at one price (decision 0097).
 //!
-//! A season is the attributes of a name. Each date has a channel with the season's name, in which seats may be kept for
+//! [`records`] stores a season's facts. Each date has a channel with the season's name, in which seats may be kept for
 //! subscribers. A season ticket is an order for all remaining dates (P11).
 //!
 //! Invariants:
@@ -17,12 +17,12 @@ pub(crate) mod hall_history;
 pub mod holds;
 mod labels;
 mod leftovers;
+pub mod records;
 pub(crate) mod release;
 pub mod removal;
 pub(crate) mod renewal_amendment;
 pub mod renewal_fate;
 pub(crate) mod renewal_moves;
-pub(crate) mod renewal_reference;
 pub(crate) mod renewal_terms;
 pub(crate) mod same_seats;
 pub mod setup;
@@ -38,17 +38,19 @@ use api_base::problem::Problem;
 use api_base::time;
 use api_domain::owner::StoredOrder;
 use futures_util::future::try_join_all;
+use rowlock_client::seasons::{SeasonBooking, SeasonFacts, SeasonHoldFilter};
 use rowlock_client::types::{Event, EventId, EventState, OrganisationId};
 use rowlock_client::{Answered, Error};
-use rowlock_facts::attributes::keys::{self, season as key};
+use rowlock_facts::attributes::Holder as _;
+use rowlock_facts::attributes::keys;
 use rowlock_facts::attributes::names::{SeasonList, SeasonRecord};
 use rowlock_facts::attributes::values::Concession;
-use rowlock_facts::attributes::{AttributesOf, Holder as _};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::currency::steps;
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use self::records::facts;
 use crate::access::{self, Permission};
 use crate::app::App;
 use crate::identity::caller::Caller;
@@ -71,6 +73,31 @@ pub(crate) fn unless_refused<T>(
         Err(problem) if problem.status().is_server_error() => Err(problem),
         other => Ok(other.ok()),
     }
+}
+
+/// Returns a page of the leads that a date has of a season, in any state, and the start of the next page.
+pub(crate) async fn leads_page(
+    app: &App,
+    season: &str,
+    date: EventId,
+    after: u32,
+) -> Result<(Vec<SeasonBooking>, Option<u32>), Error> {
+    let filter =
+        SeasonHoldFilter { season: season.to_owned(), only_leads: true, ..SeasonHoldFilter::default() };
+    Ok(app.inventory.season_holds(date, &filter, after, subscribers::PAGE_BOOKINGS).await?.value)
+}
+
+/// Like [`leads_page`], for the leads of renewals.
+pub(crate) async fn renewals_page(
+    app: &App,
+    season: &str,
+    date: EventId,
+    after: u32,
+) -> Result<(Vec<StoredOrder>, Option<u32>), Error> {
+    let (leads, next) = leads_page(app, season, date, after).await?;
+    let mut orders = Vec::from_iter(leads.into_iter().map(|lead| lead.order));
+    orders.retain(|order| order.ledger.season.as_deref().is_some_and(|record| record.renewal));
+    Ok((orders, next))
 }
 
 pub(crate) fn not_found() -> Problem {
@@ -120,40 +147,35 @@ pub struct Season {
 }
 
 impl Season {
-    fn of(
-        id: &str,
-        stored: &AttributesOf<SeasonRecord>,
-        dates: Vec<Arc<Event>>,
-        now_ms: u64,
-    ) -> Result<Self, Error> {
+    fn of(id: &str, facts: SeasonFacts, dates: Vec<Arc<Event>>, now_ms: u64) -> Self {
         let (concessions, removed_concessions) =
-            concessions::from_stored(stored.get(key::CONCESSIONS)?.unwrap_or_default());
-        Ok(Self {
+            concessions::from_stored(records::plain_concessions(&facts.concessions));
+        Self {
             id: id.to_owned(),
-            name: stored.get(key::NAME)?.unwrap_or_default(),
+            name: facts.name,
             dates,
-            prices: stored.get(key::PRICES)?.unwrap_or_default(),
+            prices: facts.prices,
             concessions,
             removed_concessions,
             is_at_desk: false,
-            opens_ms: stored.get(key::OPENS)?.unwrap_or(0),
-            kept_until_ms: stored.get(key::KEPT_UNTIL)?.unwrap_or(0),
-            is_paused: stored.has(key::PAUSED),
-            is_being_deleted: stored.has(key::BEING_DELETED),
-            renewals: stored.get(key::RENEWAL_DATE)?.zip(stored.get(key::RENEW_UNTIL)?),
-            common: stored.get(key::SEATS)?.zip(stored.get(key::AREAS)?).unwrap_or_default(),
+            opens_ms: facts.opens_ms,
+            kept_until_ms: facts.kept_until_ms,
+            is_paused: facts.is_paused,
+            is_being_deleted: facts.is_being_deleted,
+            renewals: facts.renewal_date.map(|date| (date, facts.renew_until_ms)),
+            common: (facts.common_seats, facts.common_areas),
             now_ms,
-        })
+        }
     }
 
     pub async fn read(app: &App, id: &str) -> Result<Answered<Self>, Problem> {
-        let stored = app.fresh_attributes(SeasonRecord::of(id)).await?;
-        let ids = stored.get(key::DATES)?.unwrap_or_default();
-        let reads = Vec::from_iter(ids.into_iter().map(|it| app.replicas.event(it)));
+        let facts = Box::pin(facts::read(app, id)).await?.ok_or_else(not_found)?;
+        let reads = Vec::from_iter(facts.dates.iter().map(|&date| app.replicas.event(date)));
         let found = try_join_all(reads).await?;
+
         let at = found.first().ok_or_else(not_found)?.at;
         let dates = found.into_iter().map(|it| Arc::new(it.value)).collect();
-        Ok(Answered { value: Self::of(id, &stored, dates, time::now(at).ms())?, at })
+        Ok(Answered { value: Self::of(id, facts, dates, time::now(at).ms()), at })
     }
 
     /// Returns `None` if the season was deleted.
@@ -164,7 +186,7 @@ impl Season {
         }
     }
 
-    /// Refuses a hold or a payment, which would stop the season's deletion halfway.
+    /// Refuses a hold or a payment before any date does, so that the answer names the reason.
     pub(crate) fn check_not_being_deleted(&self) -> Result<(), Problem> {
         if self.is_being_deleted {
             return Err(Problem::new(ErrorCode::SalePaused, "the season is being deleted"));
@@ -183,14 +205,10 @@ impl Season {
 
     /// Returns the season as it was a moment ago, mostly without a read.
     pub async fn cached(app: &App, id: &str) -> Result<Option<Self>, Error> {
-        let mut stored = app.attributes(SeasonRecord::of(id)).await?;
-        if stored.is_empty() {
-            stored = app.fresh_attributes(SeasonRecord::of(id)).await?;
-        }
-        let ids = stored.get(key::DATES)?.unwrap_or_default();
-        let reads = Vec::from_iter(ids.into_iter().map(|it| app.cached_event(it)));
+        let Some(facts) = facts::cached(app, id).await? else { return Ok(None) };
+        let reads = Vec::from_iter(facts.dates.iter().map(|&date| app.cached_event(date)));
         let dates = try_join_all(reads).await?;
-        (!dates.is_empty()).then(|| Self::of(id, &stored, dates, app.index.now().ms())).transpose()
+        Ok(Some(Self::of(id, facts, dates, app.index.now().ms())))
     }
 
     /// Returns the season if the caller may see all its dates.

@@ -1,38 +1,39 @@
 //! Deletes a season of which nothing was sold.
 //!
 //! ```text
-//!   New ──> Releasing ──> Emptied ──> deleted
-//!               └──> Abandoned ──> refused
+//!   New ──> Closed ──> Releasing ──> Emptied ──> deleted
+//!              └──> Abandoned ──> refused
 //! ```
 //!
 //! The code handles these failures:
 //! - The server crashes: the operation goes on.
-//! - A buyer wants to hold or pay meanwhile: the season is marked first, and refuses that.
-//! - A payment began just before the mark: the search for holds finds it, and the season stays.
+//! - A buyer wants to hold or pay meanwhile: the season is closed on every date first, so the core refuses that.
+//! - A payment began just before: the search finds it before any hold is released, and the season opens again.
+//! - A runner is paused while another gives up: it releases nothing, since that needs the stored decision.
 
 use api_base::problem::Problem;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
+use rowlock_client::seasons::SeasonHoldFilter;
 use rowlock_client::types::{BookingId, BookingState, EventId, OrganisationId};
 use rowlock_client::{CLUSTER, Principal};
+use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::event::SEASONS;
-use rowlock_facts::attributes::keys::season as key;
 use rowlock_facts::attributes::keys::season_list::LAST_DATES;
-use rowlock_facts::attributes::names::{SeasonList, SeasonRecord};
-use rowlock_facts::attributes::{AttributesOf, Patch};
+use rowlock_facts::attributes::names::SeasonList;
 use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 
+use super::records::{dates, facts, migration};
 use super::subscribers::PAGE_BOOKINGS;
 use super::{Season, leftovers, subject_of, unless_refused};
-use crate::access::booking_pages::read_orders;
 use crate::app::{App, Call};
 use crate::operations::{self, Goal, Next, Origin, Run, StoredRefusal, Subject};
 
 const CONCURRENT_RELEASES_MAX: usize = 256;
 
 /// The records other than its own that name a season.
-#[derive(Debug, Deserialize, Serialize)]
+#[derive(Clone, Debug, Deserialize, Serialize)]
 pub(super) struct Footprint {
     pub(super) id: String,
     pub(super) name: String,
@@ -55,8 +56,15 @@ impl Footprint {
         let (Run { app, request, .. }, by) = (run, Principal::seller(run.by));
         for &date in &self.dates {
             let date = EventId(date);
-            unless_refused(Box::pin(leftovers::leave(run, date, &self.name)).await)?;
 
+            // After an interrupted creation, another season may have taken the name, and with it the channel.
+            let marks = app.fresh_attributes(date).await?.entries(SEASONS)?;
+            if marks.iter().all(|(id, name)| *id == self.id || *name != self.name) {
+                unless_refused(Box::pin(leftovers::leave(run, date, &self.id, &self.name)).await)?;
+            }
+
+            // The mark goes last, since the migration finds an unfinished season by it.
+            unless_refused(dates::remove(run, date, &self.id).await)?;
             let unmark = Patch::default().remove(SEASONS.of(&self.id));
             unless_refused(app.set_attributes(date, unmark, by, request.step_key()).await)?;
         }
@@ -65,19 +73,46 @@ impl Footprint {
         let unlist = Patch::default().remove(LAST_DATES.of(&self.id));
         Ok(app.set_attributes(list, unlist, by, request.step_key()).await?)
     }
+
+    /// Like [`Self::clear`], and then deletes the season's own records.
+    pub(super) async fn erase(&self, run: &Run) -> Result<(), Problem> {
+        Box::pin(self.clear(run)).await?;
+        Ok(Box::pin(facts::delete(&run.app, &self.id, Principal::seller(run.by))).await?)
+    }
+}
+
+/// True if release 0.3.0 has begun to take this season off its dates. It paused the season, released all holds, and then
+/// began with the first date. A deletion that stopped before that has left a whole season that is paused.
+pub(super) async fn was_interrupted(app: &App, season: &Season) -> Result<bool, Problem> {
+    if !season.is_paused {
+        return Ok(false);
+    }
+
+    let first = season.dates[0].id;
+    let is_marked = app.fresh_attributes(first).await?.has(SEASONS.of(&season.id));
+    let channel = leftovers::channel_of(app, first, &season.name).await?;
+    let is_emptied = season.kept_until_ms != leftovers::CLOSED_MS
+        && channel.is_some_and(|channel| channel.closes_ms == leftovers::CLOSED_MS);
+    if is_marked && !is_emptied {
+        return Ok(false);
+    }
+
+    let holds = unless_refused(unpaid_holds(app, season).await)?;
+    Ok(holds.is_some_and(|holds| holds.is_empty()))
 }
 
 /// Returns the season's unpaid holds, those of the first date first. Refuses if one is sold or in payment.
 async fn unpaid_holds(app: &App, season: &Season) -> Result<Vec<BookingId>, Problem> {
+    let filter = SeasonHoldFilter { season: season.id.clone(), ..SeasonHoldFilter::default() };
     let mut holds = Vec::new();
     for date in &season.dates {
         let mut next = Some(0);
         while let Some(after) = next {
-            let mut orders;
-            (orders, next) = read_orders(app, date.id, after, PAGE_BOOKINGS).await?;
-            orders.retain(|it| it.ledger.season.as_ref().is_some_and(|it| it.season == season.id));
+            let page;
+            (page, next) =
+                app.inventory.season_holds(date.id, &filter, after, PAGE_BOOKINGS).await?.value;
 
-            for order in orders {
+            for order in page.into_iter().map(|booking| booking.order) {
                 if order.state == BookingState::Held {
                     holds.push(order.id);
                 } else if !matches!(order.state, BookingState::Released | BookingState::Expired) {
@@ -106,67 +141,73 @@ pub(crate) struct DeleteSeason {
 pub(crate) enum Phase {
     #[default]
     New,
+    Closed,
     Releasing,
     Emptied,
     Abandoned(StoredRefusal),
 }
 
+impl Phase {
+    /// Returns this phase, or gives up if the step before it has found a payment.
+    fn unless_refused(self, step: Result<(), Problem>) -> Result<Self, Problem> {
+        match step {
+            Ok(()) => Ok(self),
+            Err(problem) if problem.status().is_server_error() => Err(problem),
+            Err(problem) => Ok(Self::Abandoned(StoredRefusal::from(&problem))),
+        }
+    }
+}
+
 impl DeleteSeason {
-    async fn mark(&self, run: &Run, is_being_deleted: bool) -> Result<(), Problem> {
-        let (record, by) = (SeasonRecord::of(&self.season.id), Principal::seller(run.by));
-        let patch = Patch::default().set_flag(key::BEING_DELETED, is_being_deleted);
-        Ok(run.app.set_attributes(record, patch, by, run.request.step_key()).await?)
+    async fn set_closed(&self, run: &Run, is_closed: bool) -> Result<(), Problem> {
+        let (id, by) = (&self.season.id, Principal::seller(run.by));
+        facts::update(&run.app, id, by, |facts| facts.is_being_deleted = is_closed).await?;
+        Box::pin(dates::follow_facts(run, id)).await
     }
 
-    /// Returns false if there was nothing to release.
-    async fn release_holds(&self, run: &Run) -> Result<bool, Problem> {
-        let app = &run.app.without_record();
-        let season = Box::pin(Season::read(app, &self.season.id)).await?.value;
-        let holds = unpaid_holds(app, &season).await?;
+    async fn find_holds(&self, run: &Run) -> Result<Vec<BookingId>, Problem> {
+        let season = Box::pin(Season::read(&run.app, &self.season.id)).await?.value;
+        unpaid_holds(&run.app, &season).await
+    }
 
-        for chunk in holds.chunks(PAGE_BOOKINGS as usize) {
+    async fn release_holds(&self, run: &Run) -> Result<(), Problem> {
+        let app = &run.app.without_record();
+        for chunk in self.find_holds(run).await?.chunks(PAGE_BOOKINGS as usize) {
             let releases = Vec::from_iter(chunk.iter().map(|&hold| release(app, run, hold)));
             stream::iter(releases).buffered(CONCURRENT_RELEASES_MAX).try_collect::<()>().await?;
         }
-        Ok(!holds.is_empty())
-    }
-
-    async fn erase(&self, run: &Run) -> Result<(), Problem> {
-        Box::pin(self.season.clear(run)).await?;
-
-        let (record, by) = (SeasonRecord::of(&self.season.id), Principal::seller(run.by));
-        let stored = run.app.fresh_attributes(record).await?;
-        let erase = Patch::between(&stored, &AttributesOf::default());
-        Ok(run.app.set_attributes(record, erase, by, run.request.step_key()).await?)
+        Ok(())
     }
 
     async fn step(&self, phase: &mut Phase, run: &Run) -> Result<Next<()>, Problem> {
         let (next, done) = match std::mem::take(phase) {
             Phase::New => {
-                // Another deletion may have come first, and the mark would bring its record back.
-                if Season::read_if_exists(&run.app, &self.season.id).await?.is_none() {
+                // Another deletion may have come first.
+                if facts::read(&run.app, &self.season.id).await?.is_none() {
                     return Ok(Next::Refused(super::not_found()));
                 }
-                self.mark(run, true).await?;
-                (Phase::Releasing, 1)
+                Box::pin(self.set_closed(run, true)).await?;
+                (Phase::Closed, 1)
+            }
+            Phase::Closed => {
+                let found = Box::pin(self.find_holds(run)).await.map(drop);
+                (Phase::Releasing.unless_refused(found)?, 2)
             }
 
-            // A hold may have been under way when the season was marked, so the search is repeated until it finds none.
-            Phase::Releasing => match Box::pin(self.release_holds(run)).await {
-                Ok(true) => (Phase::Releasing, 1),
-                Ok(false) => (Phase::Emptied, 2),
-                Err(problem) if problem.status().is_server_error() => return Err(problem),
-                Err(problem) => (Phase::Abandoned(StoredRefusal::from(&problem)), 2),
-            },
+            // Only a restore that has opened a date again lets this step find a payment.
+            Phase::Releasing => {
+                let released = Box::pin(self.release_holds(run)).await;
+                (Phase::Emptied.unless_refused(released)?, 3)
+            }
             Phase::Abandoned(refusal) => {
-                self.mark(run, false).await?;
+                Box::pin(self.set_closed(run, false)).await?;
                 return Ok(Next::Refused(refusal.into()));
             }
-            Phase::Emptied => return Box::pin(self.erase(run)).await.map(Next::Finished),
+            Phase::Emptied => return Box::pin(self.season.erase(run)).await.map(Next::Finished),
         };
 
         *phase = next;
-        Ok(Next::Continue { done, total: 3 })
+        Ok(Next::Continue { done, total: 4 })
     }
 }
 
@@ -196,6 +237,16 @@ impl Goal for DeleteSeason {
 pub async fn delete(call: &Call, season: &Season) -> Result<(), Problem> {
     // The sale of a season that has sold tickets must not stop, even for a moment.
     unpaid_holds(&call.app, season).await?;
+
+    // Only a date that has the season's record can close it.
+    if !Box::pin(migration::ensure(&call.app, season)).await? {
+        return Err(operations::not_finalised());
+    }
+
+    // The migration has finished a deletion that an earlier release had begun.
+    if facts::read(&call.app, &season.id).await?.is_none() {
+        return Ok(());
+    }
 
     let goal = DeleteSeason { season: Footprint::of(season) };
     operations::perform(&call.app, Origin::of(call), goal).await

@@ -7,11 +7,8 @@ use api_base::problem::Problem;
 use api_base::time;
 use futures_util::future::{join_all, try_join_all};
 use rowlock_client::Error;
-use rowlock_client::terms::Channel;
+use rowlock_client::seasons::{SeasonChannel, SeasonFacts};
 use rowlock_client::types::{Event, EventId};
-use rowlock_facts::attributes::Patch;
-use rowlock_facts::attributes::keys::season as key;
-use rowlock_facts::attributes::names::SeasonRecord;
 use rowlock_facts::attributes::values::Concession;
 use rowlock_proto::ErrorCode;
 use rowlock_proto::currency::steps;
@@ -19,10 +16,11 @@ use rowlock_types::SEATS_PER_BLOCKING_MAX;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::deadline::OpenRenewals;
+use super::records::{dates, typed_concessions};
 use super::{Season, concessions, leftovers};
 use crate::app::App;
 use crate::events::details::parse_prices_in;
-use crate::events::open_renewals::OpenRenewals;
 use crate::fields::parse_time;
 use crate::layout::Layout;
 use crate::operations::Run;
@@ -150,21 +148,15 @@ pub(super) async fn put_channels(
     Ok(refusals)
 }
 
-async fn put_channel(
+pub(super) async fn put_channel(
     run: &Run,
     season: &Season,
     date: &Event,
     until_ms: u64,
 ) -> Result<(), Problem> {
-    let Run { app, request, by, .. } = run;
-    let channel = Channel {
-        name: season.name.clone(),
-        closes_ms: until_ms.min(date.spec.date_ms),
-        ..Channel::default()
-    };
-
-    match app.inventory.put_channel(date.id, channel, *by, request.step_key()).await {
-        Ok(_) => Ok(()),
+    let keep = SeasonChannel::KeepUntil { closes_ms: until_ms.min(date.spec.date_ms) };
+    match dates::change_channel(run, date.id, (&season.id, &season.name), keep).await {
+        Ok(()) => Ok(()),
         Err(error) if error.code() == Some(ErrorCode::ChannelExists) => {
             // The channel has closed for good, which is all that a past time asks for.
             if (1..=season.now_ms).contains(&until_ms) { Ok(()) } else { Err(no_longer_kept()) }
@@ -278,25 +270,21 @@ impl Settings {
         Box::pin(check_repricing(app, season, &priced, self.reprices_renewals)).await
     }
 
-    pub(crate) fn patch(&self, season: &Season) -> Patch<SeasonRecord> {
-        let mut patch = Patch::default();
+    pub(crate) const fn name_concessions(&self) -> bool {
+        self.concessions.is_some()
+    }
+
+    pub(crate) fn apply(&self, season: &Season, facts: &mut SeasonFacts) {
         if let Some(prices) = &self.prices {
-            patch = patch.set(key::PRICES, prices.clone());
+            facts.prices.clone_from(prices);
         }
         if let Some(sold) = &self.concessions {
-            let stored = Some(concessions::to_stored(season, sold)).filter(|it| !it.is_empty());
-            patch = patch.set_or_remove(key::CONCESSIONS, stored);
+            facts.concessions = typed_concessions(&concessions::to_stored(season, sold));
         }
-        if let Some(opens_ms) = self.opens_ms {
-            patch = patch.set(key::OPENS, opens_ms);
-        }
-        if let Some(is_paused) = self.is_paused {
-            patch = patch.set_flag(key::PAUSED, is_paused);
-        }
-        if let Some(until_ms) = self.kept_until_ms {
-            patch = patch.set(key::KEPT_UNTIL, until_ms);
-        }
-        patch
+
+        facts.opens_ms = self.opens_ms.unwrap_or(facts.opens_ms);
+        facts.is_paused = self.is_paused.unwrap_or(facts.is_paused);
+        facts.kept_until_ms = self.kept_until_ms.unwrap_or(facts.kept_until_ms);
     }
 }
 

@@ -9,7 +9,8 @@ use rowlock_proto::{RequestKey, SeatMapHash};
 use serde_json::{Map, Value, json};
 
 use super::values::{
-    Concession, Followed, HallChange, Identity, NameClaim, RefundRefusal, RefusalKind,
+    Concession, DatesChange, Followed, HallChange, Identity, NameClaim, RefundRefusal, RefusalKind,
+    RunChange,
     ShardBacklog, UnresolvedPayment,
 };
 
@@ -120,6 +121,24 @@ pub(super) const JSON_OBJECT: Encoding<Map<String, Value>> =
 pub(super) const CONCESSIONS_JSON: Encoding<Vec<Concession>> = Encoding {
     encode: |concessions| json!(concessions).to_string(),
     decode: |text| serde_json::from_str(text).ok(),
+};
+
+pub(super) const DATES_CHANGE_JSON: Encoding<DatesChange> = Encoding {
+    // A JSON value can't hold the ids, but its text can.
+    encode: |change| serde_json::to_string(change).unwrap_or_default(),
+    decode: |text| serde_json::from_str(text).ok(),
+};
+
+pub(super) const RUN_CHANGE: Encoding<RunChange> = Encoding {
+    encode: |change| format!("{} {} {}", change.begun_ms, change.source, change.next),
+    decode: |text| {
+        let mut words = text.split(' ');
+        Some(RunChange {
+            begun_ms: words.next()?.parse().ok()?,
+            source: words.next()?.parse().ok()?,
+            next: words.next()?.parse().ok()?,
+        })
+    },
 };
 
 pub(super) const TEXTS_JSON: Encoding<Vec<String>> = Encoding {

@@ -15,7 +15,7 @@ use rowlock_proto::{BookingId, BookingReference, EventId, OrganisationId, SeatMa
 use serde_json::{Map, Value};
 
 use super::encoding::{
-    CONCESSIONS_JSON, FOLLOWED, HALL_CHANGE, HEX, HEX_LIST, IDENTITY_JSON, JSON_OBJECT, MAP_HASH,
+    CONCESSIONS_JSON, DATES_CHANGE_JSON, RUN_CHANGE, FOLLOWED, HALL_CHANGE, HEX, HEX_LIST, IDENTITY_JSON, JSON_OBJECT, MAP_HASH,
     NAME_CLAIM, OFF, ONE, PADDED_HEX, PAUSE_PREFIX, PAUSED_WEBHOOK_ID, REFUND_NUMBER,
     REFUND_REFUSAL, REFUSAL_PREFIX, RGB, SHARD_BACKLOG, TEXTS_JSON, TRUE, WEBHOOK_ID,
     WEBHOOK_PREFIX, list, plain,
@@ -24,7 +24,7 @@ use super::key::{Family, Key};
 use super::names;
 use super::row::{Copying, Erasure, Restoring, Row, table};
 use super::values::{
-    Concession, Followed, HallChange, Identity, NameClaim, RefundRefusal, ShardBacklog,
+    Concession, DatesChange, RunChange, Followed, HallChange, Identity, NameClaim, RefundRefusal, ShardBacklog,
 };
 #[cfg(test)]
 use super::values::{RefusalKind, UnresolvedPayment};
@@ -87,20 +87,35 @@ table! {
         /// The map that the event had before its seats were first renamed without those of its hall.
         RENAMED_FROM: Key<SeatMapHash> = ("renamed-from", MAP_HASH), Kept, NotCopied, Unchanged,
             SeatMapHash([0x0a; 32]) => &format!("renamed-from={}", "0a".repeat(32));
+        /// A hash of the last change of plan that `rowctl` has begun for this event alone, and of the map that it leads to.
+        PLAN_CHANGE: Key<u64> = ("plan-change", plain()), Kept, NotCopied, Unchanged,
+            7 => "plan-change=7";
+        LAST_RUN_CHANGE: Key<RunChange> = ("run-change", RUN_CHANGE), Kept, NotCopied, Unchanged,
+            RunChange { begun_ms: 1_500, source: EventId(7), next: EventId(8) }
+                => "run-change=1500 evt-00000000000000000000000007 evt-00000000000000000000000008";
         /// The event's run, which has the id of the event that was copied first.
-        RUN: Key<EventId> = ("run", plain()), Kept, NotCopied, Reconciled,
+        RUN: Key<EventId> = (shared::RUN, plain()), Kept, NotCopied, Reconciled,
             EventId(7) => "run=evt-00000000000000000000000007";
+        /// The time that was last claimed for this date of a run. The core refuses to move it to any other.
+        RUN_CLAIMED_TIME: Key<u64> = (shared::RUN_CLAIMED_TIME, plain()), Kept, NotCopied, Unchanged,
+            1_500 => "run.claimed-time=1500";
         /// Set if only the organiser's own shop sells the event online. The client crate sets it too.
         SOLD_BY_API: Key<()> = (attributes::SOLD_BY_API, TRUE), Kept, WithDetails, Unchanged,
             () => "sold-by-api=true";
         /// The name of each season that has this date, by the season's id. The client crate reads the ids too.
         SEASONS: Family<String, String> = (SEASON_ID_PREFIX, plain(), plain()), Kept, NotCopied, Unchanged,
             ("ssn-0a1b".into(), "Sundays".into()) => "ssn-0a1b=Sundays";
-        TRANSFERS_OFF: Key<()> = ("transfers", OFF), Kept, WithTransfers, Unchanged,
+        TRANSFERS_OFF: Key<()> = (shared::TRANSFERS_OFF, OFF), Kept, WithTransfers, Unchanged,
             () => "transfers=off";
     }
 
     mod booking for BookingId {
+        /// The latest refund or exchange of the purchase's remaining dates that has come to this date.
+        DATES_CHANGE: Key<DatesChange> = ("dates-change", DATES_CHANGE_JSON), Kept, NotCopied, Reconciled,
+            DatesChange { key: 7, dates: vec![1, 2], ..DatesChange::default() } => concat!(
+                r#"dates-change={"key":7,"by":0,"decided_ms":0,"kind":"Amount","named":0,"#,
+                r#""given":[],"dates":[1,2],"is_skipped":false}"#,
+            );
         /// The tag of the purchase's language. Most bookings lack it, since they have their organisation's.
         LANGUAGE: Key<String> = ("language", plain()), Kept, NotCopied, Unchanged,
             "de".into() => "language=de";
@@ -320,17 +335,14 @@ table! {
         /// The price of all dates in minor units, by category.
         PRICES: Key<Vec<u64>> = ("prices", list()), Kept, NotCopied, Unchanged,
             vec![18_000, 0, 9_000] => "prices=18000 0 9000";
-        /// An operation is deleting the season, so none of its tickets may be held or paid.
-        BEING_DELETED: Key<()> = ("being-deleted", TRUE), Kept, NotCopied, Unchanged,
-            () => "being-deleted=true";
         /// The number of days before a renewal's deadline at which its subscriber is reminded.
         REMIND_DAYS: Key<u32> = ("remind-days", plain()), Kept, NotCopied, Unchanged,
             3 => "remind-days=3";
         /// The latest deadline of the renewals.
-        RENEW_UNTIL: Key<u64> = (shared::RENEW_UNTIL, plain()), Kept, NotCopied, Unchanged,
+        RENEW_UNTIL: Key<u64> = ("renew-until", plain()), Kept, NotCopied, Unchanged,
             1_500 => "renew-until=1500";
         /// The date that holds the renewals.
-        RENEWAL_DATE: Key<EventId> = (shared::RENEWAL_DATE, plain()), Kept, NotCopied, Unchanged,
+        RENEWAL_DATE: Key<EventId> = ("renewal-date", plain()), Kept, NotCopied, Unchanged,
             EventId(7) => "renewal-date=evt-00000000000000000000000007";
         /// The organiser's words in the offer of a renewal.
         RENEWAL_MESSAGE: Key<String> = ("renewal-message", plain()), Kept, NotCopied, Unchanged,
@@ -350,6 +362,12 @@ table! {
         /// The time of the last date of each of an organisation's seasons, by the season's id.
         LAST_DATES: Family<String, u64> = (SEASON_ID_PREFIX, plain(), plain()), Kept, NotCopied, Unchanged,
             ("ssn-0a1b".into(), 1_500) => "ssn-0a1b=1500";
+    }
+
+    mod seasons_migrated for names::SeasonsMigrated {
+        /// The number of restores that the shard had when all its seasons were found to have their records.
+        RESTORES: Key<u64> = ("restores", plain()), Kept, NotCopied, Updated,
+            12 => "restores=12";
     }
 
     mod shop_customer for names::ShopCustomer {

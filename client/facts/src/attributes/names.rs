@@ -34,7 +34,7 @@ names! {
     FormerFriend = "former-friend";
     /// A part of the index from an email address to the friends who have it.
     FriendIndex = "friends";
-    /// The latest changes of a hall's seating plan.
+    /// The latest changes of a hall's seating plan, or a page of earlier ones.
     HallRecord = "hall";
     /// The link from a user of an OpenID Connect issuer to an account.
     IdentityLink = "oidc";
@@ -59,6 +59,8 @@ names! {
     RunTimeClaim = "run-time";
     SeasonList = "seasons";
     SeasonRecord = shared::SEASON_KIND;
+    /// The progress of giving the seasons of a shard's events their typed records.
+    SeasonsMigrated = "seasons-migrated";
     /// The customer of an organiser's own shop who has joined a waitlist.
     ShopCustomer = "shop-customer";
     /// Such a shop's id of an order, which one booking can claim.
@@ -67,6 +69,21 @@ names! {
 
 fn hash(kind: &str, text: impl ToString) -> stored::Holder {
     stored::Holder::name(kind, &text.to_string())
+}
+
+/// Returns the first of a series of names whose slot belongs to `shard`.
+fn hash_into(
+    kind: &str,
+    text: &str,
+    shard: ShardId,
+    shard_of: impl Fn(Slot) -> ShardId,
+) -> stored::Holder {
+    /// Even a shard with a single slot is found long before. One without slots has nothing to record.
+    const TRIES_MAX: u32 = 1 << 20;
+
+    let name = |number: u32| hash(kind, format!("{text} {number}"));
+    let found = (0..TRIES_MAX).map(name).find(|holder| shard_of(holder.slot()) == shard);
+    found.unwrap_or_else(|| name(0))
 }
 
 impl BrandName {
@@ -111,8 +128,16 @@ impl FriendIndex {
 }
 
 impl HallRecord {
+    /// Number of changes on each page of a hall's earlier ones.
+    const PAGE_CHANGES: u32 = 64;
+
     pub fn of(hall: VenueId) -> Self {
         Self(hash(Self::KIND, hall))
+    }
+
+    /// Returns the page that has the change with this number, once that has left the hall's own record.
+    pub fn earlier(hall: VenueId, number: u32) -> Self {
+        Self(hash(Self::KIND, format!("{hall} {}", number / Self::PAGE_CHANGES)))
     }
 }
 
@@ -171,14 +196,9 @@ impl MovesChecked {
 }
 
 impl Notified {
-    /// Returns a name that lies in `shard` itself: the first of a series whose slot belongs to it.
+    /// Returns a name that lies in `shard` itself.
     pub fn of(consumer: &str, shard: ShardId, shard_of: impl Fn(Slot) -> ShardId) -> Self {
-        /// Even a shard with a single slot is found long before. One without slots has no feed to follow.
-        const TRIES_MAX: u32 = 1 << 20;
-
-        let name = |number: u32| hash(Self::KIND, format!("{consumer} {} {number}", shard.0));
-        let found = (0..TRIES_MAX).map(name).find(|holder| shard_of(holder.slot()) == shard);
-        Self(found.unwrap_or_else(|| name(0)))
+        Self(hash_into(Self::KIND, &format!("{consumer} {}", shard.0), shard, shard_of))
     }
 }
 
@@ -231,6 +251,13 @@ impl SeasonList {
 impl SeasonRecord {
     pub fn of(season: &str) -> Self {
         Self(shared::season_holder(season))
+    }
+}
+
+impl SeasonsMigrated {
+    /// Returns a name that lies in `shard` itself, so that a restore puts it back together with the shard's events.
+    pub fn of(shard: ShardId, shard_of: impl Fn(Slot) -> ShardId) -> Self {
+        Self(hash_into(Self::KIND, &shard.to_string(), shard, shard_of))
     }
 }
 

@@ -95,6 +95,7 @@ fn names_have_their_golden_kinds_and_texts() {
     check(names::SeasonList::of(None), "seasons", "");
     check(names::SeasonList::of(Some(OrganisationId(7))), "seasons", organisation);
     check(names::SeasonRecord::of("ssn-0a1b"), "season", "ssn-0a1b");
+    check(names::SeasonsMigrated::of(ShardId(3), |_| ShardId(3)), "seasons-migrated", "3 0");
     check(names::ShopCustomer::of(UserId(7)), "shop-customer", user);
     check(
         names::ShopReference::of(OrganisationId(7), "o-42"),

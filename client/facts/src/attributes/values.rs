@@ -1,6 +1,6 @@
 //! Values of attributes that have several fields.
 
-use rowlock_proto::{BookingId, OrganisationId, RequestKey, SeatMapHash};
+use rowlock_proto::{BookingId, EventId, OrganisationId, RequestKey, SeatMapHash};
 use serde::{Deserialize, Serialize};
 
 /// An organisation's claim of a short name or a host name.
@@ -59,6 +59,42 @@ pub struct UnresolvedPayment {
     pub booking: BookingId,
     pub attempt: u32,
     pub noticed_ms: u64,
+}
+
+/// The mark of a refund or an exchange of a purchase's remaining dates, on one of them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DatesChange {
+    /// The key of the request, and its author.
+    pub key: u128,
+    pub by: u128,
+    pub decided_ms: u64,
+    pub kind: DatesChangeKind,
+    /// The booking in whose plan seats are numbered.
+    pub named: u128,
+    /// The seats that are given up. None stand for all places.
+    pub given: Vec<u32>,
+    /// The fingerprint that each date of the change had at the decision.
+    pub dates: Vec<u32>,
+    /// True if the change has left this date as it was.
+    pub is_skipped: bool,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DatesChangeKind {
+    #[default]
+    Amount,
+    Tickets { block: bool },
+    /// The new seats, and the id of their reservation.
+    Exchange { taken: Vec<u32>, reservation: u128 },
+}
+
+/// The latest change of its run that has come to a date. The dates of a change form a ring, so each can vouch for another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RunChange {
+    pub begun_ms: u64,
+    /// The date whose settings the others took.
+    pub source: EventId,
+    pub next: EventId,
 }
 
 /// A change of a hall's seating plan. Both maps are stored in the hall's slot.

@@ -16,17 +16,19 @@ from harness.programs import Programs
 from harness.timing import rfc3339
 
 from compat import records
-from compat.checks import format_2, format_3, format_4, origins, reads, sources, writes
+from compat.checks import format_2, format_3, format_4, origins, reads, seasons, sources, writes
 from compat.checks.origins import Origin
 from compat.checks.purchases import steps as purchases
 from compat.checks.repairs import stored_orders_are_repaired
 from compat.checks.session import Session
-from compat.checks.steps import Step, replicas_agree, run_steps, upgrade_is_finalised, version_is_right
+from compat.checks.steps import Step, replicas_agree, reporting, run_steps, upgrade_is_finalised, version_is_right
 from compat.records import Record
 from compat.report import Report
 
 SOURCES = "sources"
 FINALISED = "-finalised"
+# This part starts and kills its servers itself.
+SEASONS = "seasons-finalised"
 
 
 class Part(NamedTuple):
@@ -92,7 +94,7 @@ PARTS = {
     "purchases": ON_THE_PURCHASES,
     "purchases-finalised": ON_THE_PURCHASES,
 }
-NAMES = [SOURCES, *PARTS]
+NAMES = [SOURCES, *PARTS, SEASONS]
 
 
 def names_for(record: Record) -> list[str]:
@@ -105,13 +107,16 @@ def names_for(record: Record) -> list[str]:
         "divided": has_backup and record.is_of_the_story,
         "archived": record.has("encrypted.tar.xz"),
         "purchases": record.is_of_the_story and record.format >= 3,
+        "seasons": record.format >= 3,
     }
     return [name for name in NAMES if is_possible[name.removesuffix(FINALISED)]]
 
 
 def steps_of(name: str, record: Record) -> list[Step]:
     part = PARTS[name]
-    steps: list[Step] = [version_is_right, *([upgrade_is_finalised] if name.endswith(FINALISED) else [])]
+    steps: list[Step] = [version_is_right]
+    if name.endswith(FINALISED):
+        steps += [upgrade_is_finalised, seasons.seasons_are_migrated]
     steps += [stored_orders_are_repaired, *part.comparisons, *(part.continuations if record.is_of_the_story else [])]
 
     if part is not ON_THE_PURCHASES:
@@ -135,11 +140,20 @@ def check(programs: Programs, record: Record, scratch: Path, names: Collection[s
         if name == SOURCES:
             for finding in sources.changes(record, report):
                 report.add(name, finding)
+        elif name == SEASONS:
+            check_seasons(programs, record, scratch / name, report)
         else:
             check_on_playground(programs, record, scratch / name, name, report)
 
         verdict = "ok" if report.failures == earlier_failures else "FAILED"
         print(f"{report.release}: {name}: {verdict} ({time.monotonic() - began:.0f} s)", flush=True)
+
+
+def check_seasons(programs: Programs, record: Record, scratch: Path, report: Report) -> None:
+    with ports.reserve() as reserved, reporting(SEASONS, "migration", report) as where:
+        session = Session(Playground(programs, reserved, scratch / "data"), record, report)
+        for finding in seasons.migration_survives_kills_and_a_restore(session, record):
+            report.add(where, finding)
 
 
 def check_on_playground(programs: Programs, record: Record, scratch: Path, name: str, report: Report) -> None:

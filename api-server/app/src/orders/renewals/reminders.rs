@@ -20,15 +20,14 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::next_date;
-use crate::access::booking_pages::read_orders;
 use crate::access::find;
 use crate::app::{App, Call};
 use crate::auth::emails::require_mailer;
 use crate::notify::renewals::{self, News, is_lead_in};
 use crate::seasons::holds::is_open_renewal;
+use crate::seasons::records::subscription;
 use crate::seasons::renewal_fate::Fate;
-use crate::seasons::subscribers::PAGE_BOOKINGS;
-use crate::seasons::{Season, renewal_moves};
+use crate::seasons::{Season, renewal_moves, renewals_page};
 
 const MESSAGE_CHARS_MAX: usize = 2_000;
 const REMIND_DAYS_MAX: u32 = 89;
@@ -151,8 +150,8 @@ pub(super) async fn queue_due(app: &App, listed: &Season) -> Result<(), Problem>
     let mut next = Some(0);
     while let Some(after) = next {
         let mut leads;
-        (leads, next) = read_orders(app, date, after, PAGE_BOOKINGS).await?;
-        leads.retain(|lead| is_lead_in(lead, &season.id) && buyer_email(lead).is_some());
+        (leads, next) = renewals_page(app, &season.id, date, after).await?;
+        leads.retain(|lead| buyer_email(lead).is_some());
 
         for lead in &leads {
             if let Some((news, due_ms)) = latest_due(lead, remind_days, now_ms)
@@ -187,9 +186,8 @@ pub(super) async fn announce_lapse_before_move(
     };
 
     let fate = Box::pin(Fate::of(app, season, lead, record)).await?;
-    let stored = app.fresh_attributes(RenewalRecord::of(lead.user)).await?;
-    let was_open =
-        matches!(fate, Fate::Lapsed | Fate::Moved) && !stored.has(keys::renewal::DECLINED);
+    let was_open = matches!(fate, Fate::Lapsed | Fate::Moved)
+        && !Box::pin(subscription::read(app, season, lead)).await?.is_declined;
     if was_open && Box::pin(renewal_moves::successor(app, lead)).await?.is_none() {
         Box::pin(queue_once(app, lead, News::Lapsed { deadline_ms }, deadline_ms)).await?;
     }

@@ -15,16 +15,14 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use rowlock_client::types::{EventId, OrganisationId};
 use rowlock_client::{Answered, Principal};
-use rowlock_facts::attributes::names::SeasonRecord;
 use rowlock_proto::shard::hash64;
 use serde::{Deserialize, Serialize};
 
-use crate::access::booking_pages::read_orders;
 use crate::app::{App, Call};
-use crate::notify::renewals::{self, News, is_lead_in};
+use crate::notify::renewals::{self, News};
 use crate::operations::{self, Goal, Next, Origin, Run, Subject};
+use crate::seasons::records::{dates, facts};
 use crate::seasons::setup::{self, SeasonChange, Settings};
-use crate::seasons::subscribers::PAGE_BOOKINGS;
 use crate::seasons::{self, Season, deadline, renewal_amendment, subject_of, unless_refused};
 
 pub async fn change(
@@ -46,8 +44,8 @@ pub async fn change(
         operations::perform(app, Origin::of(call), goal).await?;
     } else {
         // One command suffices, and a pause must not wait for a long offer.
-        let (record, patch) = (SeasonRecord::of(&season.id), settings.patch(season));
-        app.set_attributes(record, patch, caller.user, request.key()).await?;
+        let origin = (Principal::seller(caller.user), request.key());
+        facts::update_once(app, &season.id, origin, |facts| settings.apply(season, facts)).await?;
     }
     Season::read(app, &season.id).await
 }
@@ -83,9 +81,7 @@ async fn reprice_page(
     date: EventId,
     after: u32,
 ) -> Result<Option<u32>, Problem> {
-    let (mut leads, next) = read_orders(app, date, after, PAGE_BOOKINGS).await?;
-    leads.retain(|lead| is_lead_in(lead, &season.id));
-
+    let (leads, next) = seasons::renewals_page(app, &season.id, date, after).await?;
     Box::pin(renewal_amendment::repair_all(app, season, &leads)).await?;
     Ok(next)
 }
@@ -114,9 +110,14 @@ impl ChangeSeason {
             Box::pin(setup::keep_until(run, season, until_ms)).await?;
         }
 
-        let (record, patch) = (SeasonRecord::of(&season.id), self.settings.patch(season));
-        let (by, key) = (Principal::seller(run.by), run.request.key());
-        Ok(run.app.set_attributes(record, patch, by, key).await?)
+        let origin = (Principal::seller(run.by), run.request.key());
+        facts::update_once(&run.app, &season.id, origin, |it| self.settings.apply(season, it)).await?;
+
+        // The facts have changed, so the operation must not be refused from here on.
+        if self.settings.name_concessions() {
+            unless_refused(Box::pin(dates::follow_facts(run, &season.id)).await)?;
+        }
+        Ok(())
     }
 
     async fn follow_up(

@@ -11,21 +11,23 @@ use api_domain::owner::StoredOrder;
 use futures_util::{StreamExt as _, stream};
 use rowlock_client::CLUSTER;
 use rowlock_client::key::request_key;
-use rowlock_client::types::{BookingState, EventState};
+use rowlock_client::seasons::{SeasonChannel, SeasonFacts};
+use rowlock_client::types::{BookingState, EventState, OrganisationId};
 use rowlock_facts::attributes::Patch;
-use rowlock_facts::attributes::keys::{renewal, season as key};
-use rowlock_facts::attributes::names::{RenewalRecord, SeasonRecord};
+use rowlock_facts::attributes::keys::renewal;
+use rowlock_facts::attributes::names::RenewalRecord;
+use serde::{Deserialize, Serialize};
 
 use super::{CONCURRENT_RENEWALS_MAX, next_date};
-use crate::access::booking_pages::read_orders;
 use crate::access::find::optional;
 use crate::app::App;
-use crate::notify::renewals::{self, News, is_lead_in};
+use crate::notify::renewals::{self, News};
+use crate::operations::{self, Origin, Run, ShortChange, Subject};
 use crate::request::Request;
 use crate::seasons::holds::{self, SeasonTicket};
+use crate::seasons::records::{dates, facts, subscription};
 use crate::seasons::renewal_fate::Fate;
-use crate::seasons::subscribers::PAGE_BOOKINGS;
-use crate::seasons::{Season, SeasonStatus, renewal_moves};
+use crate::seasons::{Season, SeasonStatus, renewal_moves, renewals_page, subject_of};
 
 pub(super) fn is_due(season: &Season) -> bool {
     season.status() == SeasonStatus::Ended
@@ -38,9 +40,8 @@ pub(super) async fn end_all(app: &App, season: &Season) -> Result<(), Problem> {
     for date in next_date::dates_with_leads(season) {
         let mut next = Some(0);
         while let Some(after) = next {
-            let mut leads;
-            (leads, next) = read_orders(app, date.id, after, PAGE_BOOKINGS).await?;
-            leads.retain(|lead| is_lead_in(lead, &season.id));
+            let leads;
+            (leads, next) = renewals_page(app, &season.id, date.id, after).await?;
 
             let work =
                 Vec::from_iter(leads.iter().map(|lead| Box::pin(end_one(app, season, lead))));
@@ -55,15 +56,47 @@ pub(super) async fn end_all(app: &App, season: &Season) -> Result<(), Problem> {
         return Ok(());
     }
 
-    // No season ticket can take the kept seats any more, and the subscribers are told to buy single tickets.
-    for date in Vec::from_iter(season.remaining()) {
-        let released = app.inventory.release_channel(date.id, &season.name, CLUSTER, request_key());
-        optional(released.await)?;
+    let goal = EndSeason { season: season.id.clone(), organisation: season.stored_organisation() };
+    operations::perform(app, Origin { key: request_key(), by: CLUSTER }, goal).await
+}
+
+/// Frees the kept seats, which no season ticket can take any more, and ends the season's deadlines.
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct EndSeason {
+    season: String,
+    organisation: Option<u128>,
+}
+
+impl ShortChange for EndSeason {
+    const NAME: &'static str = "end-season";
+    const ANNOUNCES: bool = false;
+    /// It writes the dates' records, so it must not overlap with a deletion.
+    const IS_EXCLUSIVE: bool = true;
+
+    fn record(&self) -> Subject {
+        subject_of(&self.season)
     }
-    let patch = Patch::default()
-        .set(key::RENEW_UNTIL, season.now_ms)
-        .set(key::KEPT_UNTIL, season.kept_until_ms.min(season.now_ms));
-    Ok(app.set_attributes(SeasonRecord::of(&season.id), patch, CLUSTER, request_key()).await?)
+
+    fn desk(&self) -> Option<OrganisationId> {
+        self.organisation.map(OrganisationId)
+    }
+
+    async fn change(&self, run: &Run) -> Result<(), Problem> {
+        let Some(season) = Season::read_if_exists(&run.app, &self.season).await? else {
+            return Ok(());
+        };
+
+        let names = (season.id.as_str(), season.name.as_str());
+        for date in Vec::from_iter(season.remaining()) {
+            optional(dates::change_channel(run, date.id, names, SeasonChannel::Release).await)?;
+        }
+
+        let end = |facts: &mut SeasonFacts| {
+            facts.renew_until_ms = season.now_ms;
+            facts.kept_until_ms = facts.kept_until_ms.min(season.now_ms);
+        };
+        Ok(facts::update(&run.app, &season.id, CLUSTER.into(), end).await?)
+    }
 }
 
 /// Returns true if nothing is left to do for this lead.
@@ -78,8 +111,7 @@ async fn end_one(app: &App, season: &Season, lead: &StoredOrder) -> Result<bool,
         Fate::TooFewDates => {}
         Fate::Moved => {
             // A move that has got no lead leaves nobody else to tell the subscriber.
-            let is_declined =
-                app.fresh_attributes(RenewalRecord::of(lead.user)).await?.has(renewal::DECLINED);
+            let is_declined = Box::pin(subscription::read(app, season, lead)).await?.is_declined;
             if is_declined || Box::pin(renewal_moves::successor(app, lead)).await?.is_some() {
                 return Ok(true);
             }

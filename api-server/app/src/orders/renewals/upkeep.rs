@@ -9,7 +9,7 @@ use std::time::Duration;
 use api_base::problem::Problem;
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, join_all};
-use rowlock_client::types::ShardId;
+use rowlock_client::types::{OrganisationId, ShardId};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -53,8 +53,11 @@ async fn run_rounds(app: &App, shard: ShardId) {
     }
 }
 
-/// Returns the seasons whose renewals have their leads in this shard, as they were a moment ago.
-pub(super) async fn seasons_in(app: &App, shard: ShardId) -> Result<Vec<Season>, Problem> {
+/// Returns the organisers of a shard's events that are not archived. `None` stands for the events that have none.
+pub(super) async fn sellers_in(
+    app: &App,
+    shard: ShardId,
+) -> Result<BTreeSet<Option<OrganisationId>>, Problem> {
     let mut sellers = BTreeSet::new();
     let mut after = None;
     loop {
@@ -62,12 +65,15 @@ pub(super) async fn seasons_in(app: &App, shard: ShardId) -> Result<Vec<Season>,
         sellers.extend(page.items.iter().map(|event| event.spec.organisation));
         after = page.items.last().map(|event| event.id).filter(|_| page.more);
         if after.is_none() {
-            break;
+            return Ok(sellers);
         }
     }
+}
 
+/// Returns the seasons whose renewals have their leads in this shard, as they were a moment ago.
+pub(super) async fn seasons_in(app: &App, shard: ShardId) -> Result<Vec<Season>, Problem> {
     let mut found = Vec::new();
-    for seller in sellers {
+    for seller in sellers_in(app, shard).await? {
         found.extend(seasons::of_seller(app, seller).await?);
     }
     found.retain(|season| {

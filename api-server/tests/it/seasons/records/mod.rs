@@ -1,0 +1,4 @@
+//! The typed records of seasons: their migration, and their deletion.
+
+mod migration;
+mod removal;
