@@ -123,7 +123,7 @@ impl HallHistory {
         !self.history.changes.is_empty()
     }
 
-    /// A restore that divides a cluster leaves these maps behind, since nothing uses them.
+    /// Returns `None` if a restore has lost one of the maps.
     async fn plans_of(
         &self,
         app: &App,

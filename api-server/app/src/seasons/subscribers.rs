@@ -9,7 +9,8 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::Error;
 use rowlock_client::plan::orders::{Order, subscribers};
 use rowlock_client::plan::table::{Mapping, likely_headers};
-use rowlock_client::types::{BookingId, BookingReference, BookingState, Buyer};
+use rowlock_client::seasons::SeasonHoldFilter;
+use rowlock_client::types::{BookingId, BookingReference, Buyer};
 use rowlock_facts::hall_renames::Label;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -17,11 +18,10 @@ use utoipa::ToSchema;
 use super::hall_history::HallHistory;
 use super::holds::places;
 use super::labels::Labels;
-use super::subscriptions::{holder_of, listed_places};
-use super::table::{self, Freshness, Page, SubscriptionDoubt};
+use super::subscriptions::{SubscriptionDoubt, SubscriptionStatus, holder_of, listed_places};
+use super::table::{self, lead_of};
 use super::{Season, concessions};
-use crate::access::booking_pages::read_orders;
-use crate::access::find::{self, optional};
+use crate::access::find;
 use crate::app::App;
 use crate::layout::{Layout, SeatLabel};
 
@@ -39,7 +39,7 @@ const FORMULA_SIGNS: [char; 8] =
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Subscriber {
     /// Tells apart the season tickets of one person. In a season's list and its downloaded table, it is a booking's
-    /// reference. From another table, it is the customer number if nothing else tells two subscribers apart.
+    /// reference. From another table, it is the customer number.
     pub reference: String,
     pub name: String,
     /// Without one, a renewal can only be paid at the desk.
@@ -120,13 +120,12 @@ fn subscriber(
     Subscriber { reference, name, email, phone, address, places: places.collect() }
 }
 
-/// Returns a page of next year's list. The first page reads the season, and the others follow that reading if they can.
+/// Returns a page of next year's list.
 pub async fn paid(app: &App, season: &Season, after: u64) -> Result<SubscriberList, Problem> {
-    // One more row tells whether there is another page.
-    let page = Page::NextYear { after, limit: PAGE_BOOKINGS as usize + 1 };
-    let freshness = if after == 0 { Freshness::Current } else { Freshness::Recent(page) };
-    let rows = Box::pin(table::read(app, season, freshness)).await?;
-    let mut rest = page.of(&rows).into_iter();
+    let mut rows = Box::pin(table::read(app, season)).await?;
+    rows.retain(|row| row.status == SubscriptionStatus::Paid && row.cursor > after);
+    rows.sort_by_key(|row| row.cursor);
+    let mut rest = rows.iter();
 
     let mut list = SubscriberList::default();
     let mut last = after;
@@ -269,47 +268,33 @@ async fn subscribed_places(
     Ok(places)
 }
 
-async fn renewing_subscriber(
-    app: &App,
-    (season, labels): (&Season, &Labels),
-    order: StoredOrder,
-) -> Result<Subscriber, Error> {
-    // Only the lead has the buyer, and a renewal that waits for its move has its lead on a cancelled date.
-    let record = order.ledger.season.as_deref();
-    let lead = match record.and_then(|record| record.lead) {
-        Some(lead) => optional(app.inventory.order(lead).await)?.map(|found| found.value),
-        None => None,
-    };
-    let holder = Box::pin(holder_of(app, lead.as_ref().unwrap_or(&order))).await?;
-
-    let offered = Vec::from_iter(record.into_iter().flat_map(places));
-    let types = concessions::as_bought(season, &order, &offered);
-    let offered: Vec<_> =
-        offered.into_iter().map(|place| labels.of_offer(order.event, place)).collect();
-    Ok(subscriber(
-        record.and_then(|record| record.lead).unwrap_or(order.id),
-        holder,
-        &offered,
-        &types,
-    ))
-}
-
 /// Returns a page of the renewals that are still open.
 pub async fn renewing(app: &App, season: &Season, after: u32) -> Result<SubscriberList, Problem> {
     let labels = Box::pin(Labels::read(app, season)).await?;
-    let (mut orders, next) = read_orders(app, season.next().id, after, PAGE_BOOKINGS).await?;
-    orders.retain(|order| {
-        let record = order.ledger.season.as_deref();
-        record.is_some_and(|record| record.season == season.id && record.renewal)
-            && order.state.owns_seats()
-            && order.state != BookingState::Confirmed
-    });
+    let filter = SeasonHoldFilter {
+        season: season.id.clone(),
+        only_open_renewals: true,
+        ..SeasonHoldFilter::default()
+    };
+    let (holds, next) =
+        app.inventory.season_holds(season.next().id, &filter, after, PAGE_BOOKINGS).await?.value;
 
-    let reads = Vec::from_iter(
-        orders.into_iter().map(|it| renewing_subscriber(app, (season, &labels), it)),
-    );
-    let subscribers: Vec<Subscriber> =
-        stream::iter(reads).buffered(CONCURRENT_READS_MAX).try_collect().await?;
+    // Only the lead has the buyer, and a renewal that waits for its move has its lead on a cancelled date.
+    let elsewhere = holds.iter().filter_map(|hold| hold.order.ledger.season.as_deref()?.lead);
+    let elsewhere = BTreeSet::from_iter(elsewhere);
+    let leads = Box::pin(table::orders_by_id(app, elsewhere)).await?;
+
+    let mut subscribers = Vec::new();
+    for hold in &holds {
+        let (order, lead) = (&hold.order, lead_of(&hold.order));
+        let holder = Box::pin(holder_of(app, leads.get(&lead).unwrap_or(order))).await?;
+
+        let offered = Vec::from_iter(order.ledger.season.as_deref().into_iter().flat_map(places));
+        let types = concessions::as_bought(season, order, &offered);
+        let named = Vec::from_iter(offered.iter().map(|&it| labels.of_offer(order.event, it)));
+        subscribers.push(subscriber(lead, holder, &named, &types));
+    }
+
     let next_cursor = next.map(|next| next.to_string());
     Ok(SubscriberList { subscribers, next_cursor, ..SubscriberList::default() })
 }
@@ -324,37 +309,10 @@ pub struct SubscriberTable {
 }
 
 /// True if the reference stems from a season's downloaded table. Such a subscriber is read as next year's list has them,
-/// so that both lead to the same offer.
-///
-/// Only the text decides, since a table must give the same references whenever it is read. Neither the header nor the
-/// form is enough: stored offers may stem from another table with one of them, whose references were not read.
+/// so that both lead to the same offer. Another table may have the header or the form, so it takes both.
 fn is_downloaded(reference_header: &str, reference: &str) -> bool {
     reference_header.eq_ignore_ascii_case(REFERENCE_HEADER)
         && reference.parse::<BookingReference>().is_ok()
-}
-
-/// Clears the customer numbers that an offer does not need to tell subscribers apart.
-///
-/// The reference is part of an offer's identity, and stored data has offers from tables whose references were not read.
-/// Such a table must still count as offered before.
-fn clear_needless_references(subscribers: &mut [Subscriber], reference_header: &str) {
-    let person = |it: &Subscriber| {
-        if it.email.is_empty() { it.name.clone() } else { it.email.to_lowercase() }
-    };
-    let only_stands = |it: &Subscriber| it.places.iter().all(|place| place.seat_number.is_empty());
-
-    let mut standing: BTreeMap<String, usize> = BTreeMap::new();
-    for subscriber in subscribers.iter().filter(|it| only_stands(it)) {
-        *standing.entry(person(subscriber)).or_default() += 1;
-    }
-    for subscriber in subscribers {
-        let person = person(subscriber);
-        let is_shared = standing.get(&person).is_some_and(|&count| count > 1);
-        let is_needed = person.is_empty() || (is_shared && only_stands(subscriber));
-        if !is_needed && !is_downloaded(reference_header, &subscriber.reference) {
-            subscriber.reference.clear();
-        }
-    }
 }
 
 /// The ticket types that a table can name in a season.
@@ -470,8 +428,7 @@ pub async fn read_table(
         warnings.extend(types.warning(others));
 
         let valid = list.orders.into_iter().filter(|it| !it.has_problem && !it.tickets.is_empty());
-        let mut subscribers = Vec::from_iter(valid.map(subscriber));
-        clear_needless_references(&mut subscribers, reference_header);
+        let subscribers = Vec::from_iter(valid.map(subscriber));
         Ok(SubscriberList {
             subscribers,
             problems: list.problems.iter().map(ToString::to_string).collect(),

@@ -1,12 +1,14 @@
 //! A subscription: the holder and the places that next year's list offers.
 //!
-//! The holder is the buyer of the purchase's root. The places are those that were bought, until staff change them on
-//! purpose. They are then attributes of the root. What happens to single dates changes neither.
+//! The holder is the buyer of the lead. The places are those that were bought, until staff change them on purpose. They
+//! are then in the lead's [`Subscription`]. What happens to single dates changes neither.
+//!
+//! A chargeback is read from the bookings. It can be reversed, and gRPC can record one, so a copy could be wrong.
 //!
 //! The code handles these failures:
 //! - The server dies after the remaining dates have changed: their operation goes on, and changes the subscription.
 //! - A change is applied twice: the second finds none of the old seats, and changes nothing.
-//! - Two changes meet: each write requires the places that it has read, and is computed again if they differ.
+//! - Two changes meet: each write requires the record that it has read, and is computed again if that differs.
 
 use std::collections::BTreeMap;
 
@@ -17,27 +19,97 @@ use api_domain::owner::{Contact, Owner, StoredOrder};
 use api_domain::places::PlaceKind;
 use api_domain::purchase::Purchase;
 use rowlock_client::Error;
+use rowlock_client::seasons::{SeasonBooking, SubscribedPlaces, Subscription};
 use rowlock_client::types::{BookingId, BookingState, Buyer, Event, EventId, EventState};
-use rowlock_facts::attributes::keys::booking::{
-    SUBSCRIPTION_AREAS, SUBSCRIPTION_DATE, SUBSCRIPTION_SEATS, SUBSCRIPTION_TYPES,
-};
-use rowlock_facts::attributes::{AttributesOf, Patch};
 use rowlock_proto::ErrorCode;
+use serde::Serialize;
+use utoipa::ToSchema;
 
 use super::holds::{own_places, places as bought_places};
 use super::labels::Labels;
+use super::records::subscription;
 use super::renewal_fate::{Fate, earliest_end_ms};
 use super::same_seats::SameSeats;
 use super::{Season, concessions, no_season_ticket};
 use crate::access::find::optional;
 use crate::access::purchases;
 use crate::app::{App, Call};
-use crate::caches::subscriber_tables::{Subscription, SubscriptionDoubt, SubscriptionStatus};
 use crate::layout::SeatLabel;
 use crate::operations::Run;
 use crate::places::SEATS_MAX;
 
-const WRITE_ATTEMPTS_MAX: usize = 3;
+/// `PAID`: it is on next year's list. `OPEN`, `DECLINED` and `LAPSED`: a renewal that is not paid. `ENDED`: it was paid, and
+/// then ended by staff, refunded on all dates, or charged back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+pub enum SubscriptionStatus {
+    Paid,
+    Open,
+    Declined,
+    Lapsed,
+    Ended,
+}
+
+impl SubscriptionStatus {
+    const ALL: [Self; 5] = [Self::Paid, Self::Open, Self::Declined, Self::Lapsed, Self::Ended];
+    pub const NAMES: [&str; 5] = ["PAID", "OPEN", "DECLINED", "LAPSED", "ENDED"];
+
+    pub fn parse(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|status| status.name() == name)
+    }
+
+    pub const fn name(self) -> &'static str {
+        Self::NAMES[self as usize]
+    }
+}
+
+/// A reason for staff to check a subscription. `EXCHANGED` and `REFUNDED`: the last date has other places or fewer, and
+/// staff have not set the subscription's. `NO_HOLDER`: it has neither a name nor an email address, as after an erasure.
+/// `DOUBLE_CLAIM`: another paid subscription has one of its seats. `HALL_CHANGED`: the hall's plan lacks one of its places,
+/// or has changed in a way that can't be matched with its dates.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+pub enum SubscriptionDoubt {
+    Exchanged,
+    Refunded,
+    NoHolder,
+    DoubleClaim,
+    HallChanged,
+}
+
+impl SubscriptionDoubt {
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Exchanged => "EXCHANGED",
+            Self::Refunded => "REFUNDED",
+            Self::NoHolder => "NO_HOLDER",
+            Self::DoubleClaim => "DOUBLE_CLAIM",
+            Self::HallChanged => "HALL_CHANGED",
+        }
+    }
+}
+
+/// A paid season ticket, or a renewal in any state.
+#[derive(Clone, Debug)]
+pub struct SubscriberRow {
+    /// The booking of its first date.
+    pub root: BookingId,
+    pub status: SubscriptionStatus,
+    pub holder: Buyer,
+    pub places: Vec<SeatLabel>,
+    /// The concession of each place, or an empty name for the full price.
+    pub ticket_types: Vec<String>,
+    pub doubts: Vec<SubscriptionDoubt>,
+    /// The deadline of its hold.
+    pub expires_ms: u64,
+    pub(crate) created_ms: u64,
+    /// The earliest time at which it may have ended, if it is a declined or lapsed renewal.
+    pub(crate) earliest_end_ms: u64,
+    /// Orders a season's subscriptions by their first date, and then by their sale. It is never 0.
+    pub(crate) position: u64,
+    /// Orders next year's list, and is its cursor.
+    pub(crate) cursor: u64,
+}
 
 /// The places of a subscription. An ended one has none.
 #[derive(Debug)]
@@ -58,23 +130,19 @@ impl Places {
         Self { date: root.event, kinds, types, is_set_by_staff: false }
     }
 
-    fn of(
-        season: &Season,
-        root: &StoredOrder,
-        stored: &AttributesOf<BookingId>,
-    ) -> Result<Self, Error> {
-        let Some(date) = stored.get(SUBSCRIPTION_DATE)? else {
-            return Ok(Self::bought(season, root));
-        };
+    fn of(season: &Season, root: &StoredOrder, record: &Subscription) -> Self {
+        let Some(stored) = &record.places else { return Self::bought(season, root) };
 
-        let seats = stored.get(SUBSCRIPTION_SEATS)?.unwrap_or_default();
-        let areas = stored.get(SUBSCRIPTION_AREAS)?.unwrap_or_default();
-        let kinds = Vec::from_iter(
-            seats.into_iter().map(PlaceKind::Seat).chain(areas.into_iter().map(PlaceKind::Area)),
-        );
-        let mut types = stored.get(SUBSCRIPTION_TYPES)?.unwrap_or_default();
+        let seats = stored.seats.iter().copied().map(PlaceKind::Seat);
+        let kinds = Vec::from_iter(seats.chain(stored.areas.iter().copied().map(PlaceKind::Area)));
+        let mut types = stored.types.clone();
         types.resize(kinds.len(), String::new());
-        Ok(Self { date, kinds, types, is_set_by_staff: true })
+        Self { date: stored.date, kinds, types, is_set_by_staff: true }
+    }
+
+    async fn read(app: &App, season: &Season, root: &StoredOrder) -> Result<Self, Error> {
+        let record = subscription::read(app, season, &as_lead(root)).await?;
+        Ok(Self::of(season, root, &record))
     }
 
     /// Returns each place with its concession, as the plan of `date` numbers it. Places that this plan lacks are left out.
@@ -103,7 +171,16 @@ impl Places {
     }
 }
 
-fn patch_of(date: EventId, places: &[PlaceKind], types: Vec<String>) -> Patch<BookingId> {
+/// Returns a root as the booking that has the subscription. A date that stands in for a lost lead has one of its own.
+fn as_lead(root: &StoredOrder) -> StoredOrder {
+    let mut lead = root.clone();
+    if let Some(record) = &mut lead.ledger.season {
+        record.lead = None;
+    }
+    lead
+}
+
+fn to_stored(date: EventId, places: &[PlaceKind], types: Vec<String>) -> SubscribedPlaces {
     let (mut seats, mut areas) = (BTreeMap::new(), Vec::new());
     for (place, name) in places.iter().zip(types) {
         match *place {
@@ -118,36 +195,25 @@ fn patch_of(date: EventId, places: &[PlaceKind], types: Vec<String>) -> Patch<Bo
     let (seats, mut types): (Vec<u32>, Vec<String>) = seats.into_iter().unzip();
     let (areas, standing_types): (Vec<u32>, Vec<String>) = areas.into_iter().unzip();
     types.extend(standing_types);
-    let has_concession = types.iter().any(|name| !name.is_empty());
-
-    Patch::default()
-        .set(SUBSCRIPTION_DATE, date)
-        .set_or_remove(SUBSCRIPTION_SEATS, (!seats.is_empty()).then_some(seats))
-        .set_or_remove(SUBSCRIPTION_AREAS, (!areas.is_empty()).then_some(areas))
-        .set_or_remove(SUBSCRIPTION_TYPES, has_concession.then_some(types))
+    if types.iter().all(String::is_empty) {
+        types.clear();
+    }
+    SubscribedPlaces { date, seats, areas, types }
 }
 
-/// Returns the concessions that these places have on the last date with tickets. It is read again, since an exchange may
-/// just have changed it.
-async fn types_on_tickets(
-    app: &App,
-    season: &Season,
-    purchase: &Purchase,
-    places: &[PlaceKind],
-) -> Result<Vec<String>, Error> {
+/// Returns the concessions that these places have on the last date with tickets.
+fn types_on_tickets(season: &Season, purchase: &Purchase, places: &[PlaceKind]) -> Vec<String> {
     let with_tickets = purchase
         .bookings()
         .filter(|order| order.ledger.season.is_some() && order.state == BookingState::Confirmed);
     let last = with_tickets
-        .max_by_key(|order| season.dates.iter().position(|date| date.id == order.event))
-        .map(|order| order.id);
-    let has_concessions = !season.concessions.is_empty() || !season.removed_concessions.is_empty();
-    let Some(last) = last.filter(|_| has_concessions) else {
-        return Ok(vec![String::new(); places.len()]);
-    };
+        .max_by_key(|order| season.dates.iter().position(|date| date.id == order.event));
 
-    let order = app.inventory.order(last).await?.value;
-    Ok(concessions::as_bought(season, &order, places))
+    let has_concessions = !season.concessions.is_empty() || !season.removed_concessions.is_empty();
+    match last.filter(|_| has_concessions) {
+        Some(last) => concessions::as_bought(season, last, places),
+        None => vec![String::new(); places.len()],
+    }
 }
 
 /// A season ticket's booking of its latest date that is not cancelled.
@@ -189,17 +255,21 @@ impl LastDate {
     }
 }
 
-/// Returns the subscription of a root that was sold or is a renewal. It can't know of double claims.
+/// Returns the row of a lead that was sold or is a renewal. It can't know of double claims.
 pub(super) async fn describe(
     app: &App,
     (season, labels): (&Season, &Labels),
-    root: &StoredOrder,
+    lead: &SeasonBooking,
     last: Option<&LastDate>,
-) -> Result<Subscription, Error> {
+) -> Result<SubscriberRow, Error> {
+    let root = &lead.order;
     let date_index = season.dates.iter().position(|date| date.id == root.event).unwrap_or(0);
 
     let (places, status) = if root.state.was_sold() {
-        let places = Places::of(season, root, &app.fresh_attributes(root.id).await?)?;
+        let places = match &lead.subscription {
+            Some(record) => Places::of(season, root, record),
+            None => Box::pin(Places::read(app, season, root)).await?,
+        };
         let status = match Box::pin(has_ended(app, root, &places, last)).await? {
             true => SubscriptionStatus::Ended,
             false => SubscriptionStatus::Paid,
@@ -228,7 +298,7 @@ pub(super) async fn describe(
     }
 
     let position = ((date_index as u64 + 1) << 32) | u64::from(root.id.locator().seq());
-    Ok(Subscription {
+    Ok(SubscriberRow {
         root: root.id,
         status,
         holder,
@@ -236,7 +306,6 @@ pub(super) async fn describe(
         ticket_types: places.types,
         doubts,
         expires_ms: root.expires_ms,
-        last_booking: last.map(|last| last.booking),
         created_ms: root.created_ms,
         earliest_end_ms: earliest_end_ms(root),
         position,
@@ -280,21 +349,27 @@ async fn has_ended(
 
     let is_disputed =
         standing_chargebacks(root).next().is_some() || last.is_some_and(|last| last.is_disputed);
-    let may_be_refunded = !places.is_set_by_staff
-        && root.state != BookingState::Confirmed
-        && last.is_some_and(|last| last.places.is_empty());
-    if !is_disputed && !may_be_refunded {
+    let lacks_tickets =
+        root.state != BookingState::Confirmed && last.is_none_or(|last| last.places.is_empty());
+    if !is_disputed && !lacks_tickets {
         return Ok(false);
     }
 
     let purchase = purchases::of(app, root.clone()).await?;
     let has_tickets = purchase.bookings().any(|order| order.state == BookingState::Confirmed);
-    Ok(purchase.is_charged_back() || (may_be_refunded && !has_tickets))
+
+    // Staff may keep a subscriber whose dates were all refunded, and so does a season whose dates were all cancelled.
+    let is_refunded = !has_tickets && !places.is_set_by_staff && last.is_some();
+    Ok(is_refunded || purchase.is_charged_back())
 }
 
 pub(crate) async fn holder_of(app: &App, root: &StoredOrder) -> Result<Buyer, Error> {
     let mut buyer = root.extras.buyer.as_deref().cloned().unwrap_or_default();
-    if let Contact::User(user) = Owner::of(root).contact(root, root.user)
+
+    // The user of a renewal is no account, so it is not worth a query.
+    let is_renewal = root.ledger.season.as_deref().is_some_and(|record| record.renewal);
+    if !is_renewal
+        && let Contact::User(user) = Owner::of(root).contact(root, root.user)
         && let Some(found) = optional(app.inventory.user(user).await)?
     {
         let user = found.value.user;
@@ -325,12 +400,12 @@ pub(super) async fn listed_places(
     (season, labels): (&Season, &Labels),
     root: &StoredOrder,
 ) -> Result<Vec<SeatLabel>, Error> {
-    let places = Places::of(season, root, &app.fresh_attributes(root.id).await?)?;
+    let places = Box::pin(Places::read(app, season, root)).await?;
     Ok(places.kinds.iter().map(|&place| labels.of(places.date, place)).collect())
 }
 
 /// Returns the subscription that a booking belongs to.
-pub async fn read(app: &App, booking: BookingId) -> Result<Subscription, Problem> {
+pub async fn read(app: &App, booking: BookingId) -> Result<SubscriberRow, Problem> {
     let (purchase, season) = Box::pin(paid_purchase(app, booking)).await?;
     let labels = Box::pin(Labels::read(app, &season)).await?;
 
@@ -339,7 +414,9 @@ pub async fn read(app: &App, booking: BookingId) -> Result<Subscription, Problem
         LastDate::of(order, season.dates.iter().find(|date| date.id == order.event)?)
     };
     let last = purchase.bookings().filter_map(as_last).max_by_key(|last| last.date_ms);
-    Ok(Box::pin(describe(app, (&season, &labels), purchase.root(), last.as_ref())).await?)
+
+    let lead = SeasonBooking { order: purchase.root().clone(), subscription: None };
+    Ok(Box::pin(describe(app, (&season, &labels), &lead, last.as_ref())).await?)
 }
 
 /// Sets the places of a subscription, each by its section, row, seat number and ticket type. None end it. No ticket changes.
@@ -348,7 +425,7 @@ pub async fn set(
     Call { app, caller, request }: &Call,
     booking: BookingId,
     wanted: &[[&str; 4]],
-) -> Result<Subscription, Problem> {
+) -> Result<SubscriberRow, Problem> {
     if wanted.len() > SEATS_MAX {
         return Err(Problem::field("places", format!("must have at most {SEATS_MAX} items")));
     }
@@ -369,34 +446,36 @@ pub async fn set(
     let not_removed = named.iter().filter(|name| !season.removed_concessions.contains(name));
     concessions::check(&season, &Vec::from_iter(not_removed.cloned()))?;
 
-    let root = purchase.root();
-    let current = Places::of(&season, root, &app.fresh_attributes(root.id).await?)?;
-    let on_tickets = Box::pin(types_on_tickets(app, &season, &purchase, &places)).await?;
-    let mut types = current.types_for(&labels, (labels.date, &places), on_tickets);
-    concessions::hand_on(current.typed_on(&labels, labels.date), &places, &mut types);
+    let root = &as_lead(purchase.root());
+    let change = |record: &mut Subscription| {
+        let current = Places::of(&season, root, record);
+        let on_tickets = types_on_tickets(&season, &purchase, &places);
+        let mut types = current.types_for(&labels, (labels.date, &places), on_tickets);
+        concessions::hand_on(current.typed_on(&labels, labels.date), &places, &mut types);
 
-    for ((kept, name), [.., given]) in types.iter_mut().zip(named).zip(wanted) {
-        if !given.is_empty() {
-            *kept = name;
+        for ((kept, name), [.., given]) in types.iter_mut().zip(&named).zip(wanted) {
+            if !given.is_empty() {
+                kept.clone_from(name);
+            }
         }
-    }
-
-    let patch = patch_of(labels.date, &places, types);
-    Box::pin(app.set_attributes(root.id, patch, caller.user, request.key())).await?;
+        record.places = Some(to_stored(labels.date, &places, types));
+    };
+    let origin = (caller.user.into(), request.key());
+    Box::pin(subscription::update_once(app, &season, root, origin, change)).await?;
     Box::pin(read(app, booking)).await.map_err(Problem::after_side_effect)
 }
 
 /// Follows a refund or an exchange of all remaining dates. The seats are those of the named booking's plan. If `given` is
-/// empty, all places were given up.
+/// empty, all places were given up. `purchase` must have been read after the dates have changed.
 pub(crate) async fn follow_remaining_dates(
-    Run { app, by, request, .. }: &Run,
+    Run { app, by, .. }: &Run,
     purchase: &Purchase,
     given: &[u32],
     taken: &[u32],
 ) -> Result<(), Problem> {
     // The desk may have moved a date to another person, whose changes don't concern the subscriber.
     let is_subscribers = purchase.buyers_bookings().any(|order| order.ledger.season.is_some());
-    let root = purchase.root();
+    let root = &as_lead(purchase.root());
     let Some(record) = root.ledger.season.as_deref().filter(|_| is_subscribers) else {
         return Ok(());
     };
@@ -414,29 +493,19 @@ pub(crate) async fn follow_remaining_dates(
     let given_places = as_places(Box::pin(same_seats.on(app, next.id, given)).await?);
     let taken_places = as_places(Box::pin(same_seats.on(app, next.id, taken)).await?);
 
-    let mut attempts = 0;
-    loop {
-        let stored = app.fresh_attributes(root.id).await?;
-        let current = Places::of(&season, root, &stored)?;
-        let typed = current.typed_on(&labels, next.id);
+    let change = |record: &mut Subscription| {
+        let typed = Places::of(&season, root, record).typed_on(&labels, next.id);
         let old = Vec::from_iter(typed.iter().map(|&(place, _)| place));
 
         let given_up = if given.is_empty() { &old } else { &given_places };
-        let Some(new) = replaced(&old, given_up, &taken_places) else { return Ok(()) };
+        let Some(new) = replaced(&old, given_up, &taken_places) else { return };
 
-        let on_tickets = Box::pin(types_on_tickets(app, &season, purchase, &new)).await?;
+        let on_tickets = types_on_tickets(&season, purchase, &new);
         let types = concessions::redistribute(typed, &new, &on_tickets);
-        let patch = patch_of(next.id, &new, types)
-            .only_if_unchanged(SUBSCRIPTION_TYPES, &stored)
-            .only_if_unchanged(SUBSCRIPTION_DATE, &stored)
-            .only_if_unchanged(SUBSCRIPTION_SEATS, &stored)
-            .only_if_unchanged(SUBSCRIPTION_AREAS, &stored);
-        attempts += 1;
-        match Box::pin(app.set_attributes(root.id, patch, *by, request.step_key())).await {
-            Err(Error::Refused(_)) if attempts < WRITE_ATTEMPTS_MAX => {}
-            written => return Ok(written?),
-        }
-    }
+        record.places = Some(to_stored(next.id, &new, types));
+    };
+    Box::pin(subscription::update(app, &season, root, (*by).into(), change)).await?;
+    Ok(())
 }
 
 /// Returns `None` if none of the given places is the subscription's. It never grows: a seat that a subscriber had for one

@@ -1,96 +1,54 @@
 //! The table of all subscribers of a season: those who have paid, and those who were offered a renewal.
+//!
+//! Each row is a lead with its subscription. A lead may be on any date, so all dates are asked for theirs.
+//!
+//! The code handles these failures:
+//! - A date is archived, or not in memory: the cluster reads it by its id, and never collects a booking that was sold.
+//! - A restore has lost a lead or its sale, but not its other dates: the last of those stands in for it.
+//! - A lead has no stored subscription yet: its attributes are read instead.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use api_base::words::{SearchWords, fold};
 use api_domain::owner::StoredOrder;
 use futures_util::future::try_join_all;
 use rowlock_client::Error;
-use rowlock_client::types::{BookingId, Buyer, Event, EventState};
+use rowlock_client::seasons::{SeasonBooking, SeasonHoldFilter};
+use rowlock_client::types::{BookingId, Buyer, Event, EventId, EventState};
 use rowlock_client::user_lists::LISTINGS_MAX;
+use rowlock_proto::backup::restores;
 
+use super::Season;
 use super::holds::was_taken_back;
 use super::labels::Labels;
 use super::renewal_fate::may_be_same_name;
-use super::subscriptions::{LastDate, describe};
-use super::{Season, SeasonStatus};
-use crate::access::booking_pages::read_orders;
+use super::subscriptions::{
+    LastDate, SubscriberRow, SubscriptionDoubt, SubscriptionStatus, describe,
+};
 use crate::app::App;
-pub use crate::caches::subscriber_tables::{Subscription, SubscriptionDoubt, SubscriptionStatus};
 use crate::layout::SeatLabel;
 
 const PAGE_BOOKINGS: u32 = 1_000;
 const CONCURRENT_READS_MAX: usize = 64;
 
-#[derive(Clone, Copy, Debug)]
-pub enum Freshness<'a> {
-    Current,
-    /// The table may be the one that this server has read within the last minute, if no row of this page has changed.
-    Recent(Page<'a>),
-}
-
-/// The rows of a table that one response shows.
-#[derive(Clone, Copy, Debug)]
-pub enum Page<'a> {
-    Filtered {
-        filter: &'a Filter<'a>,
-        skipped: usize,
-        limit: usize,
-    },
-    /// Paid subscriptions, in the order of next year's list.
-    NextYear {
-        after: u64,
-        limit: usize,
-    },
-}
-
-impl Page<'_> {
-    pub(super) fn of(self, rows: &[Subscription]) -> Vec<&Subscription> {
-        match self {
-            Self::Filtered { filter, skipped, limit } => {
-                filter.apply(rows).into_iter().skip(skipped).take(limit).collect()
-            }
-            Self::NextYear { after, limit } => {
-                let paid = rows.iter().filter(|row| row.status == SubscriptionStatus::Paid);
-                let mut listed = Vec::from_iter(paid.filter(|row| row.cursor > after));
-                listed.sort_by_key(|row| row.cursor);
-                listed.truncate(limit);
-                listed
-            }
-        }
-    }
-}
-
 /// Returns all subscriptions of a season, by their first date and then in the order of their sale.
-pub async fn read(
-    app: &App,
-    season: &Season,
-    freshness: Freshness<'_>,
-) -> Result<Arc<[Subscription]>, Error> {
+pub async fn read(app: &App, season: &Season) -> Result<Vec<SubscriberRow>, Error> {
     let labels = Box::pin(Labels::read(app, season)).await?;
-    if let Freshness::Recent(page) = freshness
-        && let Some(rows) = app.subscriber_tables.get(&season.id)
-    {
-        let shown = page.of(&rows);
-        if Box::pin(are_current(app, (season, &labels), &shown)).await? {
-            return Ok(rows);
-        }
-    }
 
     let mut found = Found::default();
-    for date in dates_to_read(season) {
-        Box::pin(found.read_date(app, season, date)).await?;
+    Box::pin(found.read_leads(app, season)).await?;
+    for date in latest_dates(app, season, found.was_restored) {
+        Box::pin(found.read_parts(app, season, date)).await?;
     }
-    Box::pin(found.read_missing_roots(app)).await?;
+    Box::pin(found.read_other_last_dates(app, season)).await?;
     found.drop_moved_leads(season);
 
-    let roots: Vec<_> = found.roots.iter().collect();
-    let mut rows = Vec::with_capacity(roots.len());
-    for batch in roots.chunks(CONCURRENT_READS_MAX) {
+    let leads = Vec::from_iter(&found.leads);
+    let mut rows = Vec::with_capacity(leads.len());
+    for batch in leads.chunks(CONCURRENT_READS_MAX) {
         let mut reads = Vec::new();
-        for &(lead, root) in batch {
-            reads.push(Box::pin(describe(app, (season, &labels), root, found.last.get(lead))));
+        for &(id, lead) in batch {
+            reads.push(Box::pin(describe(app, (season, &labels), lead, found.last.get(id))));
         }
         rows.extend(try_join_all(reads).await?);
     }
@@ -98,60 +56,11 @@ pub async fn read(
     rows.sort_by_key(|row| row.position);
     drop_replaced_offers(&mut rows);
     flag_double_claims(&mut rows);
-
-    let rows: Arc<[Subscription]> = rows.into();
-    app.subscriber_tables.put(&season.id, Arc::clone(&rows));
     Ok(rows)
 }
 
-/// Reads these rows again, and returns true if none has changed. Any server may have erased or corrected a holder, so
-/// dropping the table on a change would not be enough.
-async fn are_current(
-    app: &App,
-    (season, labels): (&Season, &Labels),
-    rows: &[&Subscription],
-) -> Result<bool, Error> {
-    let mut ids = BTreeSet::new();
-    for row in rows {
-        ids.insert(row.root);
-        ids.extend(row.last_booking);
-    }
-    let orders = Box::pin(orders_by_id(app, ids)).await?;
-
-    let mut lasts = BTreeMap::new();
-    for order in orders.values() {
-        let date = season.dates.iter().find(|date| date.id == order.event);
-        lasts.extend(date.and_then(|date| LastDate::of(order, date)).map(|last| (order.id, last)));
-    }
-
-    for batch in rows.chunks(CONCURRENT_READS_MAX) {
-        let mut reads = Vec::new();
-        for row in batch {
-            let Some(root) = orders.get(&row.root) else { return Ok(false) };
-            let last = row.last_booking.and_then(|id| lasts.get(&id));
-            reads.push(Box::pin(describe(app, (season, labels), root, last)));
-        }
-
-        let current = try_join_all(reads).await?;
-        if !batch.iter().zip(&current).all(|(old, new)| is_unchanged(old, new)) {
-            return Ok(false);
-        }
-    }
-    Ok(true)
-}
-
-/// Ignores double claims, which only a whole table shows.
-fn is_unchanged(old: &Subscription, new: &Subscription) -> bool {
-    let old_doubts = old.doubts.iter().filter(|&&doubt| doubt != SubscriptionDoubt::DoubleClaim);
-    (old.status, old.expires_ms) == (new.status, new.expires_ms)
-        && old.holder == new.holder
-        && old.places.iter().map(names_of).eq(new.places.iter().map(names_of))
-        && old.ticket_types == new.ticket_types
-        && old_doubts.eq(&new.doubts)
-}
-
 /// Returns those of the bookings that exist. A query may name only bookings of one event, and events can share a slot.
-async fn orders_by_id(
+pub(super) async fn orders_by_id(
     app: &App,
     ids: BTreeSet<BookingId>,
 ) -> Result<BTreeMap<BookingId, StoredOrder>, Error> {
@@ -171,72 +80,131 @@ async fn orders_by_id(
     Ok(orders)
 }
 
-/// Returns a few dates on which all subscribers are found, since reading every date takes as many times longer.
+/// Returns the latest date that is not cancelled, which nearly every season ticket has.
 ///
-/// A season ticket has every date that was still to come at its sale, so it has the latest. The one before that, and the
-/// one that was meant to be last, find those who bought before a past date was postponed. Unpaid renewals may have only
-/// their first date.
-pub(crate) fn dates_to_read(season: &Season) -> Vec<&Event> {
-    let all = || season.dates.iter().map(Arc::as_ref);
-    let mut played: Vec<&Event> =
-        all().filter(|date| date.state != EventState::Cancelled).collect();
-    if played.len() < 2 {
-        return all().collect();
-    }
+/// A restore may have ended each shard at another moment, so that only one of them knows of a sale. After one, this returns
+/// the latest date of each shard.
+fn latest_dates<'a>(app: &App, season: &'a Season, was_restored: bool) -> Vec<&'a Event> {
+    let mut played = Vec::from_iter(season.dates.iter().map(AsRef::<Event>::as_ref));
+    played.retain(|date| date.state != EventState::Cancelled);
+    played.sort_by_key(|date| std::cmp::Reverse(date.spec.date_ms));
 
-    let mut wanted = BTreeSet::from_iter(played.last().map(|date| date.id));
-    played.sort_by_key(|date| date.spec.date_ms);
-    wanted.extend(played.iter().rev().take(2).map(|date| date.id));
-
-    let renewals = season.renewals.and_then(|(id, _)| all().position(|date| date.id == id));
-    wanted.extend(all().take(renewals.unwrap_or(0) + 1).map(|date| date.id));
-    // Renewals reach the next date before the season records it.
-    if season.status() == SeasonStatus::Interrupted {
-        let next = all().position(|date| date.id == season.next().id);
-        wanted.extend(all().take(next.unwrap_or(0) + 1).map(|date| date.id));
+    let mut shards = BTreeSet::new();
+    played.retain(|date| shards.insert(app.inventory.shard_of(date.id.slot())));
+    if !was_restored {
+        played.truncate(1);
     }
-    all().filter(|date| wanted.contains(&date.id)).collect()
+    played
+}
+
+/// Returns the date that a booking is for.
+fn date_of(season: &Season, booking: BookingId) -> Option<&Event> {
+    let wanted = (booking.slot(), booking.locator().event_no());
+    season.dates.iter().find(|date| (date.id.slot(), date.event_no) == wanted).map(AsRef::as_ref)
+}
+
+/// Returns the bookings of a date that `filter` selects, and true if its shard was ever restored.
+async fn read_holds(
+    app: &App,
+    date: EventId,
+    filter: &SeasonHoldFilter,
+) -> Result<(Vec<SeasonBooking>, bool), Error> {
+    let (mut all, mut after) = (Vec::new(), 0);
+    loop {
+        let page = app.inventory.season_holds(date, filter, after, PAGE_BOOKINGS).await?;
+        let (bookings, next) = page.value;
+        all.extend(bookings);
+
+        let Some(next) = next else { return Ok((all, restores(page.at.revision) > 0)) };
+        after = next;
+    }
 }
 
 /// The bookings that were found so far, by the id of their lead.
 #[derive(Debug, Default)]
 struct Found {
-    roots: BTreeMap<BookingId, StoredOrder>,
+    leads: BTreeMap<BookingId, SeasonBooking>,
     last: BTreeMap<BookingId, LastDate>,
-    /// The leads of all sold bookings.
-    sold: BTreeSet<BookingId>,
+    was_restored: bool,
 }
 
 impl Found {
-    async fn read_date(&mut self, app: &App, season: &Season, date: &Event) -> Result<(), Error> {
-        let mut next = Some(0);
-        while let Some(after) = next {
-            let orders;
-            (orders, next) = read_orders(app, date.id, after, PAGE_BOOKINGS).await?;
-            for order in orders {
-                self.add(season, date, order);
+    async fn read_leads(&mut self, app: &App, season: &Season) -> Result<(), Error> {
+        let filter = SeasonHoldFilter {
+            season: season.id.clone(),
+            only_leads: true,
+            ..SeasonHoldFilter::default()
+        };
+        let reads = Vec::from_iter(season.dates.iter().map(|it| read_holds(app, it.id, &filter)));
+
+        for (date, (leads, was_restored)) in season.dates.iter().zip(try_join_all(reads).await?) {
+            self.was_restored |= was_restored;
+            for lead in leads {
+                let order = &lead.order;
+                let is_renewal = order.ledger.season.as_deref().is_some_and(|it| it.renewal);
+                if order.state.was_sold() || (is_renewal && !was_taken_back(order)) {
+                    self.note_date(order, date);
+                    self.leads.insert(order.id, lead);
+                }
             }
         }
         Ok(())
     }
 
-    fn add(&mut self, season: &Season, date: &Event, order: StoredOrder) {
-        let record = order.ledger.season.as_deref().filter(|record| record.season == season.id);
-        let Some(record) = record else { return };
-        let (lead, is_renewal) = (record.lead.unwrap_or(order.id), record.renewal);
-
-        if let Some(last) = LastDate::of(&order, date)
-            && self.last.get(&lead).is_none_or(|earlier| earlier.date_ms < last.date_ms)
+    /// Keeps the booking as the last date of its season ticket, unless a later one is known.
+    fn note_date(&mut self, order: &StoredOrder, date: &Event) {
+        let lead = lead_of(order);
+        if let Some(last) = LastDate::of(order, date)
+            && self.last.get(&lead).is_none_or(|known| known.date_ms < last.date_ms)
         {
             self.last.insert(lead, last);
         }
-        if order.state.was_sold() {
-            self.sold.insert(lead);
+    }
+
+    /// Reads the season tickets of one date. The first that is found stands in for a lead that a restore has lost.
+    async fn read_parts(&mut self, app: &App, season: &Season, date: &Event) -> Result<(), Error> {
+        let filter = SeasonHoldFilter { season: season.id.clone(), ..SeasonHoldFilter::default() };
+        let (mut parts, _) = read_holds(app, date.id, &filter).await?;
+        parts.retain(|part| part.order.state.was_sold());
+
+        let mut orphans = BTreeMap::new();
+        for part in parts {
+            self.note_date(&part.order, date);
+            let lead = lead_of(&part.order);
+            if self.leads.get(&lead).is_none_or(|known| !known.order.state.was_sold()) {
+                orphans.insert(lead, part);
+            }
         }
-        let was_offered = is_renewal && !was_taken_back(&order);
-        if lead == order.id && (was_offered || order.state.was_sold()) {
-            self.roots.insert(lead, order);
+
+        // A lead that was paid while the table was being read is not lost.
+        let mut current = Box::pin(orders_by_id(app, orphans.keys().copied().collect())).await?;
+        for (lead, part) in orphans {
+            let sold = current.remove(&lead).filter(|order| order.state.was_sold());
+            let root = sold.map_or(part, |order| SeasonBooking { order, subscription: None });
+            self.leads.insert(lead, root);
         }
+        Ok(())
+    }
+
+    /// Reads the last date of those who lack the latest, because it had passed at their sale and was postponed since.
+    async fn read_other_last_dates(&mut self, app: &App, season: &Season) -> Result<(), Error> {
+        let mut missing = BTreeSet::new();
+        for (id, lead) in self.leads.iter().filter(|(_, lead)| lead.order.state.was_sold()) {
+            let known_ms = self.last.get(id).map(|last| last.date_ms);
+            let parts = lead.order.ledger.season.iter().flat_map(|record| &record.parts);
+            let later = parts.filter_map(|&part| {
+                let date = date_of(season, part).filter(|it| it.state != EventState::Cancelled)?;
+                (Some(date.spec.date_ms) > known_ms).then_some((date.spec.date_ms, part))
+            });
+            missing.extend(later.max().map(|(_, part)| part));
+        }
+
+        for (id, order) in Box::pin(orders_by_id(app, missing)).await? {
+            if let Some(date) = date_of(season, id) {
+                self.note_date(&order, date);
+            }
+        }
+        Ok(())
     }
 
     /// Drops the lead that a renewal has left on a cancelled date. Its new lead has the same user, but by now perhaps
@@ -244,33 +212,21 @@ impl Found {
     fn drop_moved_leads(&mut self, season: &Season) {
         let position = |root: &StoredOrder| season.dates.iter().position(|it| it.id == root.event);
         let mut latest = BTreeMap::new();
-        for root in self.roots.values() {
-            let known = latest.entry(root.user).or_insert(None);
-            *known = position(root).max(*known);
+        for SeasonBooking { order, .. } in self.leads.values() {
+            let known = latest.entry(order.user).or_insert(None);
+            *known = position(order).max(*known);
         }
-        self.roots.retain(|_, root| {
-            root.state.was_sold()
-                || root.state.owns_seats()
-                || latest.get(&root.user) == Some(&position(root))
+        self.leads.retain(|_, SeasonBooking { order, .. }| {
+            order.state.was_sold()
+                || order.state.owns_seats()
+                || latest.get(&order.user) == Some(&position(order))
         });
     }
+}
 
-    /// Reads the roots of those who bought in mid-season.
-    async fn read_missing_roots(&mut self, app: &App) -> Result<(), Error> {
-        let mut missing = self.sold.clone();
-        missing.retain(|lead| !self.roots.contains_key(lead));
-        let found = Box::pin(orders_by_id(app, missing)).await?;
-        self.roots.extend(found.into_iter().filter(|(_, root)| root.state.was_sold()));
-
-        // If a restore has lost a lead or its sale, the last date stands in.
-        for (&lead, last) in &self.last {
-            if self.roots.get(&lead).is_none_or(|root| !root.state.was_sold()) {
-                let stand_in = app.inventory.order(last.booking).await?.value;
-                self.roots.insert(lead, stand_in);
-            }
-        }
-        Ok(())
-    }
+/// Returns the id of the lead of a season ticket's booking.
+pub(super) fn lead_of(order: &StoredOrder) -> BookingId {
+    order.ledger.season.as_deref().and_then(|record| record.lead).unwrap_or(order.id)
 }
 
 fn names_of(place: &SeatLabel) -> [&str; 3] {
@@ -282,13 +238,13 @@ fn person_of(holder: &Buyer) -> &str {
     if holder.email.is_empty() { &holder.name } else { &holder.email }
 }
 
-const fn has_ended_unpaid(row: &Subscription) -> bool {
+const fn has_ended_unpaid(row: &SubscriberRow) -> bool {
     matches!(row.status, SubscriptionStatus::Declined | SubscriptionStatus::Lapsed)
 }
 
 /// True if the subscriber of an ended renewal has one of its seats again, or has got as many places since it ended. One
 /// list may offer a person several season tickets, which have one deadline and different places.
-fn replaces(new: &Subscription, old: &Subscription) -> bool {
+fn replaces(new: &SubscriberRow, old: &SubscriberRow) -> bool {
     let is_shared =
         |place: &SeatLabel| old.places.iter().any(|other| names_of(other) == names_of(place));
     let shares_seat = new.places.iter().any(|it| !it.seat_number.is_empty() && is_shared(it));
@@ -300,10 +256,10 @@ fn replaces(new: &Subscription, old: &Subscription) -> bool {
 }
 
 /// Drops the declined and lapsed renewals that were replaced, and those whose buyer is erased, which may have been.
-fn drop_replaced_offers(rows: &mut Vec<Subscription>) {
+fn drop_replaced_offers(rows: &mut Vec<SubscriberRow>) {
     rows.retain(|row| !has_ended_unpaid(row) || row.holder != Buyer::default());
 
-    let mut by_person = BTreeMap::<&str, Vec<&Subscription>>::new();
+    let mut by_person = BTreeMap::<&str, Vec<&SubscriberRow>>::new();
     for row in rows.iter().filter(|row| !person_of(&row.holder).is_empty()) {
         by_person.entry(person_of(&row.holder)).or_default().push(row);
     }
@@ -328,13 +284,15 @@ pub(crate) async fn replaced_by(
 ) -> Result<BTreeSet<BookingId>, Error> {
     let labels = Box::pin(Labels::read(app, season)).await?;
     let mut ended = Vec::new();
-    for lead in offers {
-        ended.push(Box::pin(describe(app, (season, &labels), lead, None)).await?);
+    for offer in offers {
+        let lead = SeasonBooking { order: offer.clone(), subscription: None };
+        ended.push(Box::pin(describe(app, (season, &labels), &lead, None)).await?);
     }
     ended.retain(has_ended_unpaid);
 
     let mut replaced = BTreeSet::new();
-    let mut to_visit = vec![Box::pin(describe(app, (season, &labels), root, None)).await?];
+    let root = SeasonBooking { order: root.clone(), subscription: None };
+    let mut to_visit = vec![Box::pin(describe(app, (season, &labels), &root, None)).await?];
     while let Some(new) = to_visit.pop() {
         for old in &ended {
             if replaces(&new, old) && replaced.insert(old.root) {
@@ -345,7 +303,7 @@ pub(crate) async fn replaced_by(
     Ok(replaced)
 }
 
-fn flag_double_claims(rows: &mut [Subscription]) {
+fn flag_double_claims(rows: &mut [SubscriberRow]) {
     let mut first_claims = BTreeMap::new();
     let mut double = BTreeSet::new();
     for row in rows.iter().filter(|row| row.status == SubscriptionStatus::Paid) {
@@ -372,9 +330,9 @@ pub struct Filter<'a> {
 
 impl Filter<'_> {
     /// Returns the matching rows, ordered by their holders' names.
-    pub fn apply<'r>(&self, rows: &'r [Subscription]) -> Vec<&'r Subscription> {
+    pub fn apply<'r>(&self, rows: &'r [SubscriberRow]) -> Vec<&'r SubscriberRow> {
         let words = self.words.map(SearchWords::new);
-        let has_words = |row: &Subscription| {
+        let has_words = |row: &SubscriberRow| {
             words.as_ref().is_none_or(|words| {
                 let Buyer { name, email, phone, address } = &row.holder;
                 let reference = row.root.reference().to_string();

@@ -4,9 +4,8 @@ use api_app::app::Call;
 use api_app::layout::SeatLabel;
 use api_app::money::csv::Csv;
 use api_app::seasons::subscribers::{REFERENCE_HEADER, SubscribedPlace};
-use api_app::seasons::table::{
-    self, Filter, Freshness, Page, Subscription, SubscriptionDoubt, SubscriptionStatus,
-};
+use api_app::seasons::subscriptions::{SubscriberRow, SubscriptionDoubt, SubscriptionStatus};
+use api_app::seasons::table::{self, Filter};
 use api_app::seasons::{Season, subscriptions};
 use api_base::problem::Problem;
 use api_base::query::Query;
@@ -80,7 +79,7 @@ struct SubscriptionView {
 }
 
 impl SubscriptionView {
-    fn of(row: &Subscription) -> Self {
+    fn of(row: &SubscriberRow) -> Self {
         let Buyer { name, email, phone, address } = row.holder.clone();
         let was_paid = matches!(row.status, SubscriptionStatus::Paid | SubscriptionStatus::Ended);
         let places = row.places.iter().enumerate().map(|(index, label)| PlaceView {
@@ -120,7 +119,7 @@ struct SubscriptionCounts {
 }
 
 impl SubscriptionCounts {
-    fn of(rows: &[Subscription]) -> Self {
+    fn of(rows: &[SubscriberRow]) -> Self {
         let mut counts = Self::default();
         for row in rows {
             counts.doubtful += usize::from(!row.doubts.is_empty());
@@ -155,7 +154,7 @@ struct SubscriptionTable {
 }
 
 /// Writes a line for each place, which `read-subscribers` can read. An ended subscription gets one without a place.
-fn csv_of(csv: Csv, rows: &[&Subscription]) -> String {
+fn csv_of(csv: Csv, rows: &[&SubscriberRow]) -> String {
     let no_place = [SeatLabel::default()];
     let mut text = csv.header(&COLUMNS);
     for row in rows {
@@ -183,7 +182,7 @@ fn csv_of(csv: Csv, rows: &[&Subscription]) -> String {
     params(("status" = Option<SubscriptionStatus>, Query, description = "Only rows in this state"),
         ("doubtful" = Option<bool>, Query, description = "true: only rows that have a doubt"),
         ("q" = Option<String>, Query, description = "Only rows that have each of these words in their holder's details or their reference"),
-        ("cached" = Option<bool>, Query, description = "true: accept a table that was read within the last minute, which is much faster. Pages after the first always do. The rows that are returned are always current"),
+        ("cached" = Option<bool>, Query, description = "Has no effect: every page is current"),
         ("cursor" = Option<String>, Query, description = "`nextCursor` of the page before"),
         ("limit" = Option<usize>, Query, minimum = 1, maximum = 500, description = "How many rows a page has; 100 by default"),
         TableParams),
@@ -203,12 +202,8 @@ pub(crate) async fn list(
     let csv = Csv::from_query(&query)?;
     let limit = query.limit(LIMIT, LIMIT_MAX)?;
     let skipped: usize = query.number("cursor")?.unwrap_or(0);
-    // A download shows all rows, and reading the season is the fastest way to check them.
-    let is_cached = (query.flag("cached")? || skipped > 0) && csv.is_none();
 
-    let shown = Page::Filtered { filter: &filter, skipped, limit };
-    let freshness = if is_cached { Freshness::Recent(shown) } else { Freshness::Current };
-    let rows = Box::pin(table::read(&call.app, &season.value, freshness)).await?;
+    let rows = Box::pin(table::read(&call.app, &season.value)).await?;
     let found = filter.apply(&rows);
     if let Some(csv) = csv {
         return Ok(reply::private(reply::csv(csv_of(csv, &found), "subscribers.csv")));

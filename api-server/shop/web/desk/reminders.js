@@ -20,7 +20,7 @@ export async function remind({ bookingId }) {
 
 /** @param {string} seasonId */
 export async function remindAll(seasonId) {
-  const open = await openRenewals(seasonId, { cached: false });
+  const open = await openRenewals(seasonId);
   const reached = open.filter(({ email }) => email).length;
   if (reached === 0) return say(t("No open renewal has an email address."));
 

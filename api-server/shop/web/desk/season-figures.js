@@ -3,10 +3,7 @@
 import * as api from "../shared/api.js";
 import { sum } from "../shared/format.js";
 
-/** @typedef {import("./subscription-parts.js").Subscription} Subscription */
-
-/** The most rows that the API returns at once. */
-const PAGE = 500;
+/** @typedef {Pick<import("./subscription-parts.js").Subscription, "name" | "email" | "places">} Renewal */
 
 /**
  * Returns the sums of the season tickets in the sales report, or nothing if none is sold.
@@ -30,18 +27,15 @@ export async function takingsOf({ name, dates, currency }) {
   return { gross: total("gross"), refunded: total("refunded"), chargedBack: total("chargedBack"), net: total("net") };
 }
 
-/**
- * @param {string} seasonId
- * @param {{ cached: boolean }} query
- */
-export async function openRenewals(seasonId, { cached }) {
-  /** @type {Subscription[]} */
+/** @param {string} seasonId */
+export async function openRenewals(seasonId) {
+  /** @type {Renewal[]} */
   const all = [];
   let cursor;
   do {
-    /** @type {{ subscriptions: Subscription[], nextCursor?: string }} */
-    const page = await api.get(`/seasons/${seasonId}/subscriptions`, { status: "OPEN", limit: PAGE, cached, cursor });
-    all.push(...page.subscriptions);
+    /** @type {{ subscribers: Renewal[], nextCursor?: string }} */
+    const page = await api.get(`/seasons/${seasonId}/subscribers`, { renewing: true, cursor });
+    all.push(...page.subscribers);
     cursor = page.nextCursor;
   } while (cursor);
   return all;

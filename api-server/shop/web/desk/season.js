@@ -115,18 +115,17 @@ async function openValue({ id, prices, currency }, hall) {
   for (const seat of hall.seats) categories.set(label(seat), seat.category);
   for (const area of hall.areas) categories.set(label({ section: area.name }), area.category);
 
-  const places = (await openRenewals(id, { cached: true })).flatMap((renewal) => renewal.places);
+  const places = (await openRenewals(id)).flatMap((renewal) => renewal.places);
   return sum(places.map((place) => prices[categories.get(label(place))] ?? 0), currency);
 }
 
 /**
  * @param {Season} season
  * @param {Hall | undefined} hall
- * @param {Promise<unknown>} table Reading the table renews the server's copy, from which the open renewals come.
  */
-async function takings(season, hall, table) {
+async function takings(season, hall) {
   const { currency } = season;
-  const [sums, open] = await Promise.all([takingsOf(season), hall && season.renewUntil ? table.then(() => openValue(season, hall)) : 0]);
+  const [sums, open] = await Promise.all([takingsOf(season), hall && season.renewUntil ? openValue(season, hall) : 0]);
   const title = el("h2", t("Money"));
   if (!sums && open === 0) return [title, el("p.soft", t("Nothing is sold yet."))];
 
@@ -197,7 +196,7 @@ export default async function overview({ season: id, me }) {
     el(
       "div.sides.overview",
       el("div.stack", laterCard(sales(season, free, table)), hall && mapCard(season, hall), datesCard(season)),
-      el("div.stack", manages && isPublic && laterCard(takings(season, hall, table)), free && manages && (await settings(season)), el("div.line.apart", free && isPublic && shop, manages && doing(t("Delete season"), () => deleteSeason(season), "text"))),
+      el("div.stack", manages && isPublic && laterCard(takings(season, hall)), free && manages && (await settings(season)), el("div.line.apart", free && isPublic && shop, manages && doing(t("Delete season"), () => deleteSeason(season), "text"))),
     ),
   );
 }

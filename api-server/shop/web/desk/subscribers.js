@@ -131,10 +131,10 @@ export default async function subscribers({ season: id, me, query }) {
   });
 
   /** @param {(string | undefined)[]} wanted */
-  async function turnTo(wanted, cached = true) {
+  async function turnTo(wanted) {
     const request = (requests += 1);
     /** @type {Page} */
-    const page = await api.get(path, { ...filter(), cached, limit: PAGE, cursor: wanted.at(-1) });
+    const page = await api.get(path, { ...filter(), limit: PAGE, cursor: wanted.at(-1) });
     if (request !== requests) return;
 
     const hasTurned = wanted.length !== cursors.length;
@@ -144,12 +144,7 @@ export default async function subscribers({ season: id, me, query }) {
     if (hasTurned) filters.scrollIntoView({ block: "center" });
   }
 
-  /** Only a first page reads the season again. */
-  async function refresh() {
-    if (cursors.length === 1) return turnTo(cursors, false);
-    await api.get(path, { limit: 1 });
-    return turnTo(cursors);
-  }
+  const refresh = () => turnTo(cursors);
 
   const choices = [
     ["", t("All")],
@@ -234,7 +229,7 @@ export default async function subscribers({ season: id, me, query }) {
     await action?.();
   }
 
-  await turnTo(cursors, false);
+  await turnTo(cursors);
   return el(
     "div.stack.wide",
     seasonHead(

@@ -1,8 +1,16 @@
 //! Tests that a subscription changes only on purpose, and the lists that come from it.
 
+use std::sync::Arc;
+
+use rowlock_client::CLUSTER;
+use rowlock_client::combined::OrderPayment;
+use rowlock_client::key::request_key;
+use rowlock_client::types::BookingId;
+use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
 use super::concessions::season_with_concession;
+use crate::cluster::Cluster;
 use crate::events::plan_changes::plan;
 use crate::harness::{Reply, Server, cash};
 use crate::support::seasons::{DAY_MS, Season, Subscriber, dates, in_days, subscriber};
@@ -68,6 +76,122 @@ async fn late_buyer_is_listed_although_the_last_date_was_played_early() {
     server.cluster.advance(2 * DAY_MS);
     season.buy("bob", &[0]).await;
     check!(next_year(&season).await => .subscribers len 1);
+}
+
+#[tokio::test]
+async fn late_buyer_is_listed_although_the_latest_dates_had_passed_at_the_sale() {
+    let server = &Server::new();
+    let season = Season::of_dates(server, 6).await;
+    let move_date = async |date: usize, days: u64| {
+        http!(server, "organiser" PATCH ("/events/{}", season.events[date]) {"date": in_days(server, days)} => 200);
+    };
+    for (date, days) in [(0, 1), (4, 2), (5, 3)] {
+        move_date(date, days).await;
+    }
+    server.cluster.advance(4 * DAY_MS);
+    let alice = Subscriber::new(&season, &[0]).await;
+    for (date, days) in [(4, 80), (5, 81)] {
+        move_date(date, days).await;
+    }
+    check!(next_year(&season).await => .subscribers len 1, lacks "doubts");
+
+    // Her own last date decides whether she is to be checked.
+    alice.refund(2).await;
+    check!(next_year(&season).await => .subscribers len 1, .doubts[0].reasons == ["REFUNDED"]);
+}
+
+#[tokio::test]
+async fn table_needs_no_more_queries_for_more_subscribers() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let seats = server.seats(&season.events[0]).await;
+    let table = format!("/seasons/{}/subscriptions", season.id);
+
+    let mut query_counts = Vec::new();
+    for (sold, offered) in [(0, 3), (1, 4)] {
+        let held = http!(server, "organiser" POST ("/seasons/{}/desk-bookings", season.id)
+            {"seatIds": [seats[sold]], "buyer": {"name": format!("Buyer {sold}")}} => 201);
+        http!(server, "organiser" POST "/bookings/{held}/confirm-direct" with cash(100) => 200);
+        let mut without_address = subscriber(&format!("fan{offered}"), &[offered]);
+        without_address["email"] = json!("");
+        check!(season.offer(&json!([without_address])).await => .kept == 1);
+
+        // The first reading fills the caches of plans.
+        http!(server, "organiser" GET "{table}" => .counts.paid == sold + 1, .counts.open == sold + 1);
+        server.cluster.faults.record_calls();
+        http!(server, "organiser" GET "{table}" => 200);
+        query_counts.push(server.cluster.faults.recorded_calls().len());
+    }
+    assert_eq!(query_counts[0], query_counts[1]);
+}
+
+#[tokio::test]
+async fn table_has_a_new_subscriber_at_once() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let table = format!("/seasons/{}/subscriptions?cached=true&q=ann", season.id);
+    http!(server, "organiser" GET "{table}" => .total == 0, .counts.open == 0);
+
+    check!(season.offer(&json!([subscriber("ann", &[1])])).await => .kept == 1);
+    http!(server, "organiser" GET "{table}" => .total == 1, .counts.open == 1);
+}
+
+#[tokio::test]
+async fn list_has_its_subscribers_after_all_dates_are_archived() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let alice = Subscriber::new(&season, &[0]).await;
+    check!(season.offer(&json!([subscriber("ann", &[3])])).await => .kept == 1);
+    let path = format!("/bookings/{}/subscription", alice.booking(0));
+    http!(server, "organiser" PUT path with places(&[2]) => 200);
+
+    // Each collection of an event is a day after the one before.
+    for days in [100, 2, 2] {
+        server.cluster.advance(days * DAY_MS);
+        check!(next_year(&season).await => .subscribers[*].places == json!([places(&[2])["places"]]));
+    }
+    let first = server.cluster.event(season.events[0].parse().unwrap()).await.unwrap().value;
+    assert_ne!(first.life.archived_ms, 0);
+
+    http!(server, "organiser" PUT path with places(&[]) => 200, .status == "ENDED");
+    check!(next_year(&season).await => .subscribers len 0);
+}
+
+#[tokio::test]
+async fn seats_that_were_set_before_the_upgrade_are_listed_and_changed_after_it() {
+    let server = &Server::of_cluster(&Cluster::at_version(ClusterVersion::V4), |_| {});
+    let season = Season::open(server).await;
+    let alice = Subscriber::new(&season, &[0]).await;
+    let path = format!("/bookings/{}/subscription", alice.booking(0));
+    http!(server, "organiser" PUT path with places(&[2]) => 200);
+    check!(next_year(&season).await => .subscribers[0].places[*].seatNumber == ["2"]);
+
+    server.cluster.finalize().await;
+    check!(next_year(&season).await => .subscribers[0].places[*].seatNumber == ["2"]);
+    http!(server, "organiser" PUT path with places(&[3]) => 200);
+    check!(next_year(&season).await => .subscribers[0].places[*].seatNumber == ["3"]);
+}
+
+#[tokio::test]
+async fn last_date_stands_in_for_a_lead_whose_sale_a_restore_has_lost() {
+    let old = &Server::new();
+    let season = Season::open(old).await;
+    old.add_user("alice").await;
+    let held = check!(season.hold("alice", &[0]).await => 201);
+    let lead: BookingId = held.id().parse().unwrap();
+    let ticket = http!(old, "alice" GET "/bookings/{held}/season" => 200);
+    let last: BookingId = ticket.text_at("/dates/2/bookingId").parse().unwrap();
+
+    // Only the shard of the last date has the payment.
+    let restored = old.cluster.restored().await;
+    let total = restored.booking_now(last).await.total;
+    let payment = OrderPayment { intent: "pi_1".to_owned(), ..OrderPayment::default() };
+    restored.join_order(last, lead, 1, total, CLUSTER, request_key()).await.unwrap();
+    restored.settle_part(last, lead, 1, Some(payment), CLUSTER, request_key()).await.unwrap();
+
+    let new = &Server::over(restored, Arc::clone(&old.app.provider));
+    check!(next_year(&season.on(new)).await
+        => .subscribers[*].reference == [last.reference().to_string()], .subscribers[0].places[0].seatNumber == "1");
 }
 
 #[tokio::test]
@@ -172,7 +296,7 @@ async fn list_continues_after_the_number_of_a_booking_on_the_last_date() {
     let alice = Subscriber::new(&season, &[0]).await;
     season.buy("bob", &[1]).await;
 
-    let last: rowlock_client::types::BookingId = alice.booking(2).parse().unwrap();
+    let last: BookingId = alice.booking(2).parse().unwrap();
     http!(server, "organiser" GET ("/seasons/{}/subscribers?cursor={}", season.id, last.locator().seq())
         => .subscribers len 1, .subscribers[0].places[0].seatNumber == "2");
 }
@@ -189,11 +313,11 @@ async fn table_that_was_offered_without_its_customer_numbers_was_offered_before(
 }
 
 #[tokio::test]
-async fn cached_table_shows_a_changed_subscription_at_once() {
+async fn table_shows_a_changed_subscription_at_once() {
     let server = &Server::new();
     let season = Season::open(server).await;
     let alice = Subscriber::new(&season, &[0]).await;
-    let table = format!("/seasons/{}/subscriptions?cached=true", season.id);
+    let table = format!("/seasons/{}/subscriptions", season.id);
     let path = format!("/bookings/{}/subscription", alice.booking(0));
     http!(server, "organiser" GET "{table}" => .counts.paid == 1, .counts.doubtful == 0);
 
@@ -207,14 +331,14 @@ async fn cached_table_shows_a_changed_subscription_at_once() {
 }
 
 #[tokio::test]
-async fn cached_table_neither_shows_nor_finds_an_erased_holder() {
+async fn table_neither_shows_nor_finds_an_erased_holder() {
     for query in ["", "&q=ann@example.org", "&format=csv"] {
         let server = &Server::new();
         let season = Season::open(server).await;
         let account = json!({"email": "ann@example.org", "password": "correct horse"});
         let session = http!(server, anyone POST "/auth/register" with account => 201);
         season.buy(session.text_at("/user/id"), &[0]).await;
-        let table = format!("/seasons/{}/subscriptions?cached=true{query}", season.id);
+        let table = format!("/seasons/{}/subscriptions?limit=10{query}", season.id);
         http!(server, "organiser" GET "{table}" => 200, has "ann@example.org");
 
         http!(server, token_in(session) DELETE "/users/me" {"password": "correct horse"} => 204);
