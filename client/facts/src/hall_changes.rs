@@ -1,4 +1,4 @@
-//! The latest changes of a hall's seating plan, and the ones that each date has followed. With them, the seats of any date
+//! The changes of a hall's seating plan, and the ones that each date has followed. With them, the seats of any date
 //! can be named as the hall names them today.
 //!
 //! A change is recorded just before the hall gets its plan. If the program fails between the two, the hall still has the
@@ -6,20 +6,24 @@
 //!
 //! A date gets its record when it follows a change, when it is created or copied after one, and before a change of its own.
 
+use std::collections::BTreeSet;
+
+use rowlock_client::key::request_key;
 use rowlock_client::types::{Event, EventId, VenueId};
 use rowlock_client::{Client, Error, Principal};
 use rowlock_proto::seat_map::SeatMap;
 use rowlock_proto::{RequestKey, SeatMapHash, Slot, UserId};
 
-use crate::attributes::keys::event::HALL_FOLLOWED;
+use crate::attributes::keys::event::{HALL_FOLLOWED, RENAMED_FROM};
 use crate::attributes::keys::hall::CHANGES;
 use crate::attributes::names::HallRecord;
 use crate::attributes::values::{Followed, HallChange};
 use crate::attributes::{self, Patch};
 use crate::hall_renames::renamed;
 
-/// Older changes are dropped. Dates that have missed one of those count as unknown.
-const CHANGES_MAX: usize = 24;
+/// Number of changes in the hall's own record. Earlier ones move to pages of their own. Earlier releases have dropped them
+/// instead, and dates that have missed one of those count as unknown.
+const LATEST_CHANGES_MAX: usize = 24;
 
 /// The changes that have led to a hall's plan.
 #[derive(Debug, Default)]
@@ -44,6 +48,7 @@ impl History {
 
         let mut changes = attributes::read(client, HallRecord::of(hall)).await?.entries(CHANGES)?;
         changes.sort_by_key(|(number, _)| *number);
+        Box::pin(add_earlier(client, hall, &mut changes)).await?;
         let first = changes.first().map_or(0, |(number, _)| *number);
         if changes.last().is_some_and(|(_, change)| change.before == plan) {
             changes.pop();
@@ -78,11 +83,30 @@ impl History {
         Ok(stored.or_else(|| self.without_record(date)))
     }
 
-    /// True if a date has followed all recorded changes. Otherwise it can have a new plan of the hall only by
-    /// coincidence, for example because the hall returns to its old labels.
-    pub async fn is_followed_by(&self, client: &Client, date: &Event) -> Result<bool, Error> {
-        let followed = self.followed_by(client, date).await?;
-        Ok(followed.and_then(|it| self.missed(it)).is_some_and(<[_]>::is_empty))
+    /// True if a date that has the hall's new plan already has also got its renames. `change` has the hall's plan and the
+    /// `after` of the change that is under way.
+    pub async fn has_change(
+        &self,
+        client: &Client,
+        date: &Event,
+        change: Option<(&SeatMap, SeatMapHash)>,
+    ) -> Result<bool, Error> {
+        // After a missed change, it has the plan only by coincidence, for example because the hall returns to old labels.
+        let Some(followed) = self.followed_by(client, date).await? else { return Ok(false) };
+        if !self.missed(followed).is_some_and(<[_]>::is_empty) {
+            return Ok(false);
+        }
+
+        // Without a change of its own, it was created with the new plan.
+        let change = change.filter(|_| followed.map != date.spec.map);
+        let Some((before, after)) = change else { return Ok(true) };
+        let Some(after) = read_map(client, date.spec.venue.slot(), after).await? else {
+            return Ok(true);
+        };
+        if renamed(before, &after).is_empty() {
+            return Ok(true);
+        }
+        Box::pin(has_renames(client, (date, followed), before, &after)).await
     }
 
     /// Prepares a date for the change that is under way. Returns true if it is to be recorded as having followed it.
@@ -125,13 +149,7 @@ impl History {
             renaming = Some([before, after]);
         }
         let Some([before, after]) = renaming else { return Ok(false) };
-
-        // Staff may have given the date the same renames by hand.
-        let own = client.seat_map_of(date).await?;
-        let start = read_map(client, date.id.slot(), followed.map).await?;
-        let has_renames = own == after
-            || start.is_some_and(|start| renamed(&start, &own) == renamed(&before, &after));
-        Ok(!has_renames)
+        Ok(!Box::pin(has_renames(client, (date, followed), &before, &after)).await?)
     }
 
     /// A date without a record has followed no change since it was created. So it is either older than all changes, or
@@ -161,7 +179,45 @@ impl History {
     }
 }
 
-/// Returns `None` if a restore has left the map behind.
+/// Puts the changes that have left the hall's own record before those that it has.
+async fn add_earlier(
+    client: &Client,
+    hall: VenueId,
+    changes: &mut Vec<(u32, HallChange)>,
+) -> Result<(), Error> {
+    while let Some(previous) = changes.first().and_then(|(number, _)| number.checked_sub(1)) {
+        let page = attributes::read(client, HallRecord::earlier(hall, previous)).await?;
+        let mut page = page.entries(CHANGES)?;
+        page.sort_by_key(|(number, _)| *number);
+        page.retain(|(number, _)| *number <= previous);
+
+        // A restore can lose a page's entries, and a change before a gap is of no use.
+        let descending = page.iter().rev().zip((0..=previous).rev());
+        let adjacent = descending.take_while(|((number, _), wanted)| number == wanted).count();
+        if adjacent == 0 {
+            break;
+        }
+
+        let mut all = page.split_off(page.len() - adjacent);
+        all.append(changes);
+        *changes = all;
+    }
+    Ok(())
+}
+
+/// True if staff have given a date the renames of the hall's change by hand.
+async fn has_renames(
+    client: &Client,
+    (date, followed): (&Event, Followed),
+    before: &SeatMap,
+    after: &SeatMap,
+) -> Result<bool, Error> {
+    let own = client.seat_map_of(date).await?;
+    let start = read_map(client, date.id.slot(), followed.map).await?;
+    Ok(own == *after || start.is_some_and(|start| renamed(&start, &own) == renamed(before, after)))
+}
+
+/// Returns `None` if a restore has lost the map.
 async fn read_map(client: &Client, slot: Slot, map: SeatMapHash) -> Result<Option<SeatMap>, Error> {
     let bytes = match client.seat_map(slot, map).await {
         Ok(bytes) => bytes,
@@ -198,10 +254,19 @@ pub async fn record(
     principal: Principal,
     key: RequestKey,
 ) -> Result<(), Error> {
-    let History { first, next, .. } = History::read(client, hall).await?;
+    let next = History::read(client, hall).await?.next;
+    let mut latest = attributes::read(client, HallRecord::of(hall)).await?.entries(CHANGES)?;
+    latest.retain(|(number, _)| *number < next);
+    latest.sort_by_key(|(number, _)| *number);
+    latest.truncate(latest.len().saturating_sub(LATEST_CHANGES_MAX - 1));
+
+    // A change is on its page before it leaves the hall's record, so a failure in between loses nothing.
     let mut patch = Patch::default().set(CHANGES.of(&next), change);
-    for dropped in (first..next).rev().skip(CHANGES_MAX - 1) {
-        patch = patch.remove(CHANGES.of(&dropped));
+    for (number, earlier) in latest {
+        let kept = Patch::default().set(CHANGES.of(&number), earlier);
+        let page = HallRecord::earlier(hall, number);
+        attributes::write(client, page, kept, principal, request_key()).await?;
+        patch = patch.remove(CHANGES.of(&number));
     }
     attributes::write(client, HallRecord::of(hall), patch, principal, key).await
 }
@@ -239,7 +304,7 @@ pub async fn record_new_date(
     record_followed(client, date, history.up_to(history.next, map), principal, key).await
 }
 
-/// Gives a copy the record of its original, whose labels it has.
+/// Gives a copy the records of its original, whose labels it has.
 pub async fn record_copy(
     client: &Client,
     (original, copy): (&Event, EventId),
@@ -247,24 +312,40 @@ pub async fn record_copy(
     key: RequestKey,
 ) -> Result<(), Error> {
     let history = History::read(client, original.spec.venue).await?;
-    let Some(followed) = history.followed_by(client, original).await? else { return Ok(()) };
-    let is_needless = history.next == 0 && followed == history.up_to(0, original.spec.map);
-    if is_needless || attributes::read(client, copy).await?.has(HALL_FOLLOWED) {
+    let stored = attributes::read(client, original.id).await?;
+    let renamed_from = stored.get(RENAMED_FROM)?;
+    let followed = stored.get(HALL_FOLLOWED)?.or_else(|| history.without_record(original));
+    let followed =
+        followed.filter(|it| history.next > 0 || *it != history.up_to(0, original.spec.map));
+    if followed.is_none() && renamed_from.is_none() {
         return Ok(());
     }
 
-    if followed.map != original.spec.map {
-        match client.seat_map(original.id.slot(), followed.map).await {
+    let present = attributes::read(client, copy).await?;
+    if present.has(HALL_FOLLOWED) || present.has(RENAMED_FROM) {
+        return Ok(());
+    }
+
+    let named = followed.map(|it| it.map).into_iter().chain(renamed_from);
+    let mut maps = BTreeSet::from_iter(named);
+    maps.remove(&original.spec.map);
+    for map in maps {
+        match client.seat_map(original.id.slot(), map).await {
             Ok(bytes) => _ = client.put_seat_map(copy.slot(), &bytes, user).await?,
-            // A restore has left the map behind. The copy is then as unknown as its original.
+            // A restore has lost the map. The copy is then as unknown as its original.
             Err(Error::Refused(_)) => {}
             Err(error) => return Err(error),
         }
     }
-    record_followed(client, copy, followed, user.into(), key).await
+
+    let patch = Patch::default()
+        .set_or_remove(HALL_FOLLOWED, followed)
+        .set_or_remove(RENAMED_FROM, renamed_from);
+    attributes::write(client, copy, patch, user, key).await
 }
 
-/// Gives a date its record before its plan changes without that of its hall.
+/// Gives a date its records before its plan changes without that of its hall. They describe only the plan that it has now,
+/// so they are true even if the change never follows.
 pub async fn record_before_own_change(
     client: &Client,
     date: &Event,
@@ -273,10 +354,21 @@ pub async fn record_before_own_change(
     key: RequestKey,
 ) -> Result<(), Error> {
     let history = History::read(client, date.spec.venue).await?;
-    match history.followed_by(client, date).await? {
-        Some(followed) if has_renames || history.next > 0 => {
-            record_followed(client, date.id, followed, principal, key).await
-        }
-        Some(_) | None => Ok(()),
+    let stored = attributes::read(client, date.id).await?;
+    let followed = history.without_record(date).filter(|_| !stored.has(HALL_FOLLOWED));
+
+    // An offer of renewals warns of the labels of this map.
+    let is_first_rename = has_renames && !stored.has(RENAMED_FROM);
+    if followed.is_none() && !is_first_rename {
+        return Ok(());
     }
+
+    let mut patch = Patch::default();
+    if let Some(followed) = followed {
+        patch = patch.set(HALL_FOLLOWED, followed);
+    }
+    if is_first_rename {
+        patch = patch.set(RENAMED_FROM, date.spec.map);
+    }
+    attributes::write(client, date.id, patch, principal, key).await
 }

@@ -7,15 +7,16 @@
 //! - A user's list would ignore its bookings' new shards: each row is rewritten to name the new one.
 //! - A till would be counted twice, or miss later sales: its sums stay in the shard of the same number, and the
 //!   additional shards get it open and empty.
-//! - An event or a venue would lack its seat map: each brings its own along. Shards may have cut one map into different
-//!   parts, so a new shard takes all parts from one. Maps that nothing uses are left behind.
+//! - A slot would lack a seat map: each complete one goes to every shard that gets slots from its own, since attributes
+//!   and operations name maps too, such as a hall's earlier plans. Shards may have cut one map into different parts, so a
+//!   new shard takes all parts from one.
 //! - A consumer that begins with the next change would miss the first ones: it is registered in every shard that gets
 //!   slots from one of its shards.
 //! - The backup's files are mixed up, so that two events could get one number: a record of a foreign slot is refused.
 //! - The shards were saved while the cluster version was being raised: all get the greatest.
 //!
 //! Memberships, list rows and late webhooks keep their old revisions, which are below all new ones. Memory grows with
-//! the number of events and venues, and with nothing else.
+//! the number of events, venues and maps, and with nothing else.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,8 +26,8 @@ use rowlock_proto::version::ClusterVersion;
 use rowlock_types::shifts::Till;
 
 use crate::codec::{
-    self, ConsumersRecord, EventRecord, LosslessRestoresRecord, ShardRecord, TillRecord,
-    UserRowRecord, VenueRecord, VersionRecord,
+    self, ConsumersRecord, EventRecord, LosslessRestoresRecord, MapPartRecord, ShardRecord,
+    TillRecord, UserRowRecord, VersionRecord,
 };
 use crate::feed::consumers::{Consumer, Consumers};
 use crate::record_key::{Owner, RecordKey};
@@ -104,8 +105,12 @@ impl Division {
         key: RecordKey,
         value: Option<&[u8]>,
     ) -> Result<(), S::Error> {
+        if let RecordKey::MapPart(map, _) = key {
+            return self.copy_map(shards, shard, map);
+        }
+
         let slot = match key.owner() {
-            // `merge_shard_records` and `copy_map` write those that the new shards need.
+            // `merge_shard_records` writes those that the new shards need.
             Owner::Shard => return Ok(()),
             // These rows describe restores, and belong to the code that keeps the audit chains.
             Owner::Event((SLOTS.., _)) if matches!(key, RecordKey::Chain(_)) => return Ok(()),
@@ -133,12 +138,9 @@ impl Division {
             return shards.put_new(to, key, Some(&UserRowRecord::encode(&row)));
         } else if let RecordKey::Venue(id) = key {
             self.events_and_venues.insert(id.0);
-            let map = VenueRecord::decode(value).map_err(damaged)?.map;
-            self.copy_map(shards, shard, to, map)?;
         } else if let RecordKey::Event(_) = key {
             let record = EventRecord::decode(value).map_err(damaged)?;
             self.events_and_venues.insert(record.event.0);
-            self.copy_map(shards, shard, to, record.spec.map)?;
         }
         shards.put_new(to, key, Some(value))
     }
@@ -157,17 +159,33 @@ impl Division {
         additional.try_for_each(|to| shards.put_new(ShardId(to), key, empty.as_deref()))
     }
 
+    /// Gives a map to the new shards that get slots from `shard`. An unfinished upload is left for the round that has its
+    /// last part.
     fn copy_map<S: Shards>(
         &mut self,
         shards: &mut S,
         shard: ShardId,
-        to: ShardId,
         map: SeatMapHash,
     ) -> Result<(), S::Error> {
-        if self.maps.insert((to, map)) {
-            for key in (0..).map(|part| RecordKey::MapPart(map, part)) {
-                let Some(part) = shards.get_old(shard, key)? else { break };
-                shards.put_new(to, key, Some(&part))?;
+        let slots = (0..SLOTS).filter(|&slot| shard_of(slot, self.from) == shard);
+        let mut lacking = BTreeSet::from_iter(slots.map(|slot| shard_of(slot, self.to)));
+        lacking.retain(|&to| !self.maps.contains(&(to, map)));
+        if lacking.is_empty() {
+            return Ok(());
+        }
+
+        let first = read(shards, shard, RecordKey::MapPart(map, 0), MapPartRecord::decode)?;
+        let Some(first) = first else { return Ok(()) };
+        let mut parts = Vec::new();
+        for key in (0..first.parts).map(|part| RecordKey::MapPart(map, part)) {
+            let Some(part) = shards.get_old(shard, key)? else { return Ok(()) };
+            parts.push((key, part));
+        }
+
+        for to in lacking {
+            self.maps.insert((to, map));
+            for (key, part) in &parts {
+                shards.put_new(to, *key, Some(part))?;
             }
         }
         Ok(())

@@ -1,5 +1,7 @@
 //! Subscribers keep their chairs when plans change, whatever the labels say.
 
+use rowlock_client::CLUSTER;
+use rowlock_client::key::request_key;
 use serde_json::{Value, json};
 
 use super::renewals::pay;
@@ -273,6 +275,72 @@ async fn postponed_or_copied_date_has_still_missed_the_rename() {
     server.add_user("bob").await;
     next.buy("bob", &[0, 2]).await;
     assert_rows(&next, ["B", "C"]).await;
+}
+
+#[tokio::test]
+async fn list_follows_any_number_of_changes_that_its_dates_have_missed() {
+    let server = &Server::new();
+    let (hall, season) = hall_with_season(server).await;
+    Subscriber::new(&season, &[0, 2]).await;
+    end_dates(&season, 3).await;
+
+    // The hall's own record has 24 changes, and a page of earlier ones 64.
+    let mut name = "A".to_owned();
+    for number in 1..=90 {
+        let new = format!("R{number}");
+        change_hall(server, &hall, plan(&[&new, "B"], &[(&name, &new)])).await;
+        name = new;
+    }
+    assert_rows(&season, ["R90", "B"]).await;
+}
+
+#[tokio::test]
+async fn list_follows_a_rename_although_the_dates_had_the_new_plan_without_it() {
+    for renames_by_hand in [vec![], vec![("A", "B"), ("B", "C")]] {
+        let server = &Server::new();
+        let (hall, season) = hall_with_season(server).await;
+        Subscriber::new(&season, &[0, 2]).await;
+        change_dates(&season, &plan(&["A", "B", "C"], &renames_by_hand)).await;
+
+        change_hall(server, &hall, new_front_row()).await;
+        assert_rows(&season, ["B", "C"]).await;
+    }
+}
+
+#[tokio::test]
+async fn plan_that_a_program_gives_the_hall_renames_nothing_and_later_renames_count() {
+    let server = &Server::new();
+    let (hall, season) = hall_with_season(server).await;
+    Subscriber::new(&season, &[0, 2]).await;
+    end_dates(&season, 3).await;
+    change_hall(server, &hall, new_front_row()).await;
+
+    let body = json!({"name": "Other", "city": "Cork", "country": "IE", "seatList": seat_list(&["B", "C", "X"])});
+    let other = http!(server, "organiser" POST "/venues" with body => 201).id();
+    let mut venue = server.cluster.venue(hall.parse().unwrap()).await.unwrap().value.venue;
+    venue.map = server.cluster.venue(other.parse().unwrap()).await.unwrap().value.venue.map;
+    server.cluster.put_venue(hall.parse().unwrap(), venue, CLUSTER, request_key()).await.unwrap();
+    assert_rows(&season, ["B", "C"]).await;
+
+    change_hall(server, &hall, plan(&["B", "D", "X"], &[("C", "D")])).await;
+    assert_rows(&season, ["B", "D"]).await;
+}
+
+#[tokio::test]
+async fn check_warns_of_labels_that_the_original_of_a_date_has_renamed() {
+    let server = &Server::new();
+    let (_, season) = hall_with_season(server).await;
+    change_date(&season, 2, new_front_row()).await;
+
+    let mut copies = Vec::new();
+    for day in [90, 91] {
+        let added = http!(server, "organiser" POST ("/events/{}/dates", season.events[2])
+            {"dates": [in_days(server, day)], "publish": true} => success);
+        copies.push(added.text_at("/dates/0/eventId").to_owned());
+    }
+    let next = Season::of(server, copies, json!({})).await;
+    check!(check_list(&next, &json!([subscriber("ann", &[1])])).await
+        => .warnings len 1, has "BALCONY A 1 was another seat before");
 }
 
 #[tokio::test]

@@ -24,13 +24,15 @@ pub(super) struct Cluster {
     pub(super) answers: Vec<(Answer, u64)>,
     /// Tags of the records that divisions have written.
     pub(super) moved: BTreeSet<u8>,
+    /// The maps that each slot was given.
+    pub(super) uploads: BTreeSet<(Slot, SeatMapHash)>,
 }
 
 impl Cluster {
     pub(super) fn new(shards: u32, is_finalized: bool) -> Self {
         let shards = (0..shards).map(|_| State::new(CONFIG)).collect();
-        let (sent, answers, moved) = Default::default();
-        let mut cluster = Self { shards, index: 1, stamp_ms: 0, sent, answers, moved };
+        let (sent, answers, moved, uploads) = Default::default();
+        let mut cluster = Self { shards, index: 1, stamp_ms: 0, sent, answers, moved, uploads };
         if is_finalized {
             let version = ClusterVersion::NEWEST.number();
             cluster.apply_everywhere(&CommandKind::RaiseVersion { version });
@@ -92,6 +94,7 @@ impl Cluster {
     /// Uploads a map as a client does. The number of parts depends on the slot.
     pub(super) fn upload(&mut self, slot: Slot, bytes: &[u8]) -> SeatMapHash {
         let map = SeatMapHash(Sha256::digest(bytes).into());
+        self.uploads.insert((slot, map));
         if !self.at(slot).has_seat_map(map) {
             let chunks = bytes.chunks(bytes.len() / usize::from(1 + slot.number() % 5));
             let parts = u32::try_from(chunks.len()).unwrap();

@@ -14,6 +14,7 @@ use rowlock_proto::seat_map::SeatMap;
 use rowlock_proto::shard::{Slot, mix64};
 use rowlock_types::attributes::{AttributePatch, Holder};
 use rowlock_types::budgets::Charge;
+use rowlock_types::money::season_records::{SeasonCommand, SeasonFacts};
 use rowlock_types::money::{BookingRefund, DeskPayment, DirectSale, Paper};
 use rowlock_types::organisations::Membership;
 use rowlock_types::shifts::{Opening, Till};
@@ -203,6 +204,15 @@ impl Cluster {
                     AttributePatch::default().set_or_remove("a", (value > 0).then_some(value));
                 let (holder, patch) = (holder(kind, number), Box::new(patch));
                 self.ask(holder.slot(), CommandKind::SetAttributes { holder, patch }).ok();
+
+                // A season's record must stay in the shard of its attributes.
+                if let Holder::Name(name) = holder {
+                    let facts = SeasonFacts { name: value.to_string(), ..SeasonFacts::default() };
+                    let seen = self.at(holder.slot()).season_records(holder).season.map(Box::new);
+                    let new = (value > 0).then(|| Box::new(facts));
+                    let put = SeasonCommand::Put { season: u128::from_be_bytes(name), seen, new };
+                    self.ask(holder.slot(), CommandKind::Season(put)).ok();
+                }
             }
             Call::CreateNeighbour(pick) => {
                 let events = self.events();
@@ -365,8 +375,13 @@ impl Cluster {
             let state = self.at(venue.slot());
             let doc = state.venue(venue).map(|doc| (doc, seat_map(state, doc.map)));
             note(&(doc, state.request_key(venue.0)));
+            // The history of a hall names the plans that it had before.
+            for &(_, map) in self.uploads.iter().filter(|(slot, _)| *slot == venue.slot()) {
+                note(&seat_map(state, map));
+            }
             for holder in [0, 1, 2].map(|kind| holder(kind, number)) {
                 note(&self.at(holder.slot()).attributes(holder));
+                note(&self.at(holder.slot()).season_records(holder));
             }
         }
         // A record that is in two shards would be counted twice.
