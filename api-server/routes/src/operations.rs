@@ -1,8 +1,9 @@
 //! The progress of operations: changes of several records that the servers finish by themselves.
 
-use api_app::access::operations::{self, OpenOperations, status_of};
+use api_app::access::operations::{self, Listed, status_of};
 use api_app::app::{App, Call};
 use api_base::problem::Problem;
+use api_base::query::Query;
 use api_base::time;
 use api_domain::status::OperationStatus;
 use api_http::{Path, reply};
@@ -11,6 +12,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use futures_util::{StreamExt as _, stream};
 use rowlock_client::operations::Operation;
+use rowlock_client::types::OrganisationId;
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
@@ -50,7 +52,8 @@ struct OperationView {
     #[serde(skip_serializing_if = "Option::is_none")]
     finished_at: Option<String>,
     /// The error code of the last attempt, if that has failed. The servers try again by themselves. An operation that is
-    /// OVERDUE without a reason has not been taken up by any server.
+    /// OVERDUE without a reason has not been taken up by any server. Once it is REFUSED, the code of its refusal. If it is
+    /// FINISHED and has a reason, it has skipped a part, and this is the code of the first.
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<String>,
     /// Once it is FINISHED, the result, for the kinds whose routes describe one.
@@ -106,14 +109,22 @@ impl OperationView {
     }
 }
 
-async fn list(app: &App, open: OpenOperations, paging: Paging) -> Result<Response, Problem> {
-    let (page, next_cursor) =
-        paging.bounded().page(open.operations, |operation| operation.id.to_string())?;
+async fn list(
+    Call { app, caller, .. }: &Call,
+    organisation: Option<OrganisationId>,
+    query: &Query,
+) -> Result<Response, Problem> {
+    let paging = Paging::of(query)?.bounded();
+    let with_failed = query.flag("includeFailed")?;
+
+    let Listed { operations, is_complete } =
+        operations::list(app, caller, organisation, with_failed).await;
+    let (page, next_cursor) = paging.page(operations, |operation| operation.id.to_string())?;
 
     let views = Vec::from_iter(page.into_iter().map(|it| Box::pin(OperationView::of(app, it))));
     let operations = stream::iter(views).buffered(CONCURRENT_READS_MAX).collect().await;
 
-    let view = OperationsView { operations, complete: open.is_complete, next_cursor };
+    let view = OperationsView { operations, complete: is_complete, next_cursor };
     Ok(reply::json(StatusCode::OK, &view))
 }
 
@@ -121,25 +132,27 @@ async fn list(app: &App, open: OpenOperations, paging: Paging) -> Result<Respons
 ///
 /// An operation is a change of several records, which the servers finish by themselves. Callers see those that they have
 /// begun, and those of the organisations in which they may sell.
-#[utoipa::path(get, path = "/operations", tag = "organisations", params(Paging),
+#[utoipa::path(get, path = "/operations", tag = "organisations",
+    params(("includeFailed" = Option<bool>, Query, description = "true: then those of the last seven days that were refused or have skipped a part, the latest first"),
+        Paging),
     responses((status = 200, description = "One page, the oldest first", body = OperationsView)))]
-pub(crate) async fn mine(call: Call, paging: Paging) -> Result<Response, Problem> {
-    let open = operations::open(&call.app, &call.caller, None).await;
-    list(&call.app, open, paging).await
+pub(crate) async fn mine(call: Call, query: Query) -> Result<Response, Problem> {
+    list(&call, None, &query).await
 }
 
 /// List the open operations of an organisation.
 ///
 /// Owners, managers and sellers see all of them, and door staff only their own.
-#[utoipa::path(get, path = "/organisations/{organisationId}/operations", tag = "organisations", params(Paging),
+#[utoipa::path(get, path = "/organisations/{organisationId}/operations", tag = "organisations",
+    params(("includeFailed" = Option<bool>, Query, description = "true: then those of the last seven days that were refused or have skipped a part, the latest first"),
+        Paging),
     responses((status = 200, description = "One page, the oldest first", body = OperationsView)))]
 pub(crate) async fn of_organisation(
     call: Call,
     scope: EventScope,
-    paging: Paging,
+    query: Query,
 ) -> Result<Response, Problem> {
-    let open = operations::open(&call.app, &call.caller, scope.organisation).await;
-    list(&call.app, open, paging).await
+    list(&call, scope.organisation, &query).await
 }
 
 /// Get an operation.

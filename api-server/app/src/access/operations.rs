@@ -5,28 +5,32 @@
 //!   most likely to be overdue just then.
 //! - A shard has not finalised the version that brought operations: it has none, and is not asked for them.
 
+use std::cmp::Reverse;
 use std::time::Duration;
 
 use api_base::problem::Problem;
+use api_base::time;
 use api_domain::status::OperationStatus;
 use futures_util::future::join_all;
 use rowlock_client::operations::{Operation, OperationFilter, OperationId};
 use rowlock_client::types::{OrganisationId, ShardId};
 use rowlock_proto::ErrorCode;
-use rowlock_proto::version::ClusterVersion;
 use tokio::time::timeout;
 
 use super::{Permission, is_allowed};
 use crate::app::App;
 use crate::identity::caller::Caller;
+use crate::operations::shard_has_operations;
 use crate::tokens::Role;
 
 /// Time after which a list does without a shard.
 const SHARD_TIME_MAX: Duration = Duration::from_secs(2);
+/// Time for which an operation is listed after it was refused or has skipped a part. It outlasts a weekend and a holiday.
+const ATTENTION_MS: u64 = 7 * 24 * 60 * 60 * 1_000;
 
 #[derive(Debug)]
-pub struct OpenOperations {
-    /// The oldest comes first.
+pub struct Listed {
+    /// The open ones come first, from the oldest. The ended ones follow, from the latest.
     pub operations: Vec<Operation>,
     /// False if a shard has not answered.
     pub is_complete: bool,
@@ -56,7 +60,7 @@ pub async fn subject_of(app: &App, operation: &Operation) -> Option<String> {
 pub async fn find(app: &App, caller: &Caller, id: &str) -> Result<Operation, Problem> {
     let missing = || Problem::new(ErrorCode::NotFound, "you have no operation with this id");
     let id: OperationId = id.parse().map_err(|_| missing())?;
-    if !stores_operations(app, app.inventory.shard_of(id.slot())).await? {
+    if !shard_has_operations(app, app.inventory.shard_of(id.slot())).await? {
         return Err(missing());
     }
 
@@ -64,18 +68,21 @@ pub async fn find(app: &App, caller: &Caller, id: &str) -> Result<Operation, Pro
     if may_see(app, caller, &operation).await? { Ok(operation) } else { Err(missing()) }
 }
 
-/// Returns the open operations that the caller may see. With an `organisation`, only its own.
-pub async fn open(
+/// Returns the open operations that the caller may see. With an `organisation`, only its own. `with_failed` adds those that
+/// were recently refused, or have skipped a part.
+pub async fn list(
     app: &App,
     caller: &Caller,
     organisation: Option<OrganisationId>,
-) -> OpenOperations {
-    let filter = OperationFilter { organisation, ..OperationFilter::default() };
+    with_failed: bool,
+) -> Listed {
+    let failed_since_ms = if with_failed { time::now_ms().saturating_sub(ATTENTION_MS) } else { 0 };
+    let filter = OperationFilter { organisation, failed_since_ms, ..OperationFilter::default() };
     let shards = (0..app.inventory.shard_count()).map(ShardId);
     let reads =
-        shards.map(|shard| timeout(SHARD_TIME_MAX, Box::pin(open_in(app, caller, shard, &filter))));
+        shards.map(|shard| timeout(SHARD_TIME_MAX, Box::pin(list_in(app, caller, shard, &filter))));
 
-    let mut found = OpenOperations { operations: Vec::new(), is_complete: true };
+    let mut found = Listed { operations: Vec::new(), is_complete: true };
     for read in join_all(Vec::from_iter(reads)).await {
         match read {
             Ok(Ok(operations)) => found.operations.extend(operations),
@@ -83,32 +90,31 @@ pub async fn open(
         }
     }
 
-    found.operations.sort_unstable_by_key(|operation| (operation.begun_ms, operation.id));
+    found.operations.sort_unstable_by_key(|operation| {
+        (!operation.is_open(), Reverse(operation.finished_ms), operation.begun_ms, operation.id)
+    });
     found
 }
 
-async fn open_in(
+async fn list_in(
     app: &App,
     caller: &Caller,
     shard: ShardId,
     filter: &OperationFilter,
 ) -> Result<Vec<Operation>, Problem> {
-    if !stores_operations(app, shard).await? {
+    if !shard_has_operations(app, shard).await? {
         return Ok(Vec::new());
     }
 
     let mut visible = Vec::new();
     for operation in app.inventory.operations(shard, filter).await? {
-        if may_see(app, caller, &operation).await? {
+        // An administrator sees every account's operations, whose refusals concern only their authors.
+        let is_others = operation.organisation.is_none() && operation.by != caller.user;
+        if (operation.is_open() || !is_others) && may_see(app, caller, &operation).await? {
             visible.push(operation);
         }
     }
     Ok(visible)
-}
-
-async fn stores_operations(app: &App, shard: ShardId) -> Result<bool, Problem> {
-    Ok(app.operation_runner.is_known_available(shard)
-        || app.inventory.cluster_version(shard).await? >= ClusterVersion::V5)
 }
 
 async fn may_see(app: &App, caller: &Caller, operation: &Operation) -> Result<bool, Problem> {

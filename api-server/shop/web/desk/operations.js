@@ -1,5 +1,5 @@
-// The changes that the servers are still working on, shown above every page. They are stored in the cluster, so they
-// are there again after the tab was closed, and colleagues see them too.
+// The changes that the servers are still working on, and those that did not end as they were asked for, shown above every
+// page. They are stored in the cluster, so they are there again after the tab was closed, and colleagues see them too.
 
 import * as api from "../shared/api.js";
 import { el, fill } from "../shared/dom.js";
@@ -17,12 +17,15 @@ import { t } from "../shared/texts.js";
  * @property {string} [dueAt]
  * @property {string} [finishedAt]
  * @property {string} [reason]
- * @property {{ skippedDates?: unknown[] }} [outcome]
+ * @property {any} [outcome]
  */
 
 const POLL_MS = 3_000;
 const FOLLOW_MS = 1_000;
 const SHOWN_MAX = 5;
+const LISTED_MAX = 100;
+/** The name under which a browser keeps the ids of the notices that each user has closed. */
+const CLOSED = "rowlock.closed-operations.";
 
 /**
  * Names of the kinds of operations. Any other is shown as “A change”.
@@ -44,7 +47,10 @@ const KINDS = {
   "create-season": t("Change of a season"),
   "change-season": t("Change of a season"),
   "delete-season": t("Change of a season"),
+  "end-season": t("Change of a season"),
+  "migrate-season": t("Change of a season"),
   "offer-renewals": t("Offer of renewals"),
+  "offer-renewal-list": t("Offer of renewals"),
   "extend-renewals": t("New deadline for renewals"),
   "reprice-renewals": t("New prices for renewals"),
   "change-renewal": t("Change of a renewal"),
@@ -76,6 +82,16 @@ const KINDS = {
  * @type {Record<string, string>}
  */
 const PAGES = { bkg: "orders", evt: "events", ven: "halls" };
+/**
+ * The usual reasons why a change is refused, or skips a date.
+ * @type {Record<string, string>}
+ */
+const REASONS = {
+  "seat-taken": t("A seat was not free."),
+  "ticket-redeemed": t("A ticket was already used."),
+  "booking-disputed": t("The bank has taken a payment back."),
+  "booking-state-conflict": t("An order had changed meanwhile."),
+};
 const OUTAGES = ["unavailable", "unknown-outcome", "overloaded"];
 
 export const operationsBar = el("section.operations.stack.no-print", {
@@ -139,74 +155,97 @@ function isWorthShowing({ kind, status, reason, progress }) {
 }
 
 /**
- * The ids in the last list.
- * @type {string[]}
+ * The ids of the operations that this tab has shown while they were open.
+ * @type {Set<string>}
  */
-let openIds = [];
-/**
- * The operations that were refused or have left out dates, until the clerk closes their notices.
- * @type {Operation[]}
- */
-let unexpected = [];
+const watched = new Set();
 
 /**
- * If its server has died, no response tells the clerk how an operation ended, so the bar must.
- * @param {Operation[]} operations
- * @param {string} token
+ * A request that is sent again after its refusal has the same operation, so the time tells the two ends apart.
+ * @param {Operation} operation
  */
-async function readEnds(operations, token) {
-  const ids = operations.map(({ operationId }) => operationId);
-  const gone = openIds.filter((id) => !ids.includes(id));
-  const ends = await Promise.allSettled(gone.map((id) => api.get(`/operations/${id}`, {}, { token })));
-  openIds = ids;
+const endOf = ({ operationId, finishedAt }) => `${operationId} ${finishedAt}`;
 
-  /** @param {Operation} operation */
-  const isUnexpected = ({ status, outcome }) => status === "REFUSED" || Boolean(outcome?.skippedDates?.length);
-  unexpected.push(
-    ...ends
-      .filter((end) => end.status === "fulfilled")
-      .map((end) => end.value)
-      .filter(isUnexpected),
-  );
+/** @returns {string[]} */
+const closedEnds = () => JSON.parse(localStorage.getItem(CLOSED + session.user()?.id) ?? "[]");
+
+/** @param {Operation[]} operations */
+function close(operations) {
+  const closed = [...operations.map(endOf), ...closedEnds()].slice(0, 10 * LISTED_MAX);
+  localStorage.setItem(CLOSED + session.user()?.id, JSON.stringify(closed));
+  show(listed);
+}
+
+/** @param {Operation} operation */
+function endText({ kind, status }) {
+  if (status === "REFUSED") return t("It was refused, and has changed nothing.");
+  return ["refund-dates", "reseat-dates"].includes(kind)
+    ? t("It has left out some dates. Check them before you hand over any money.")
+    : t("It was not carried out in full.");
 }
 
 /** @param {Operation} operation */
 function endNotice(operation) {
-  const text =
-    operation.status === "REFUSED"
-      ? t("It was refused, and has changed nothing.")
-      : t("It has left out some dates. Check them before you hand over any money.");
-  const close = () => {
-    unexpected = unexpected.filter((other) => other !== operation);
-    refreshOperations();
-  };
+  const { reason = "", finishedAt } = operation;
   return el(
     "div.notice.danger",
-    el("p", title(operation), " · ", text),
-    el("button", { type: "button", onclick: close }, t("Close")),
+    el("p", title(operation), " · ", endText(operation)),
+    el("p.small", when(finishedAt, ownZone()), " · ", REASONS[reason] ?? t("The error was “{0}”.", reason)),
+    el("button", { type: "button", onclick: () => close([operation]) }, t("Close")),
   );
 }
 
+/**
+ * Most refusals have reached their author's screen already, so the others get one line that they can open.
+ * @param {Operation[]} refused
+ * @param {boolean} open
+ */
+function refusals(refused, open) {
+  return el(
+    "details",
+    { open },
+    el("summary", t("Refused changes: {0}", number(refused.length))),
+    el(
+      "div.stack.tight",
+      refused.map(endNotice),
+      refused.length > 1 && el("button", { type: "button", onclick: () => close(refused) }, t("Close all")),
+    ),
+  );
+}
+
+/** @type {Operation[]} */
+let listed = [];
 let shownText = "";
 
 /** @param {Operation[]} operations */
 function show(operations) {
+  listed = operations;
+
   // Overdue ones come first, so that the limit never hides them behind others.
   const lasting = operations
-    .filter(isWorthShowing)
+    .filter((operation) => !operation.finishedAt && isWorthShowing(operation))
     .sort((one, other) => Number(other.status === "OVERDUE") - Number(one.status === "OVERDUE"));
+  for (const { operationId } of lasting) watched.add(operationId);
+
+  const closed = new Set(closedEnds());
+  const ended = operations.filter((operation) => operation.finishedAt && !closed.has(endOf(operation)));
 
   // Rebuilding the same notices would take the focus from a link in them.
-  const text = JSON.stringify([lasting, unexpected]);
+  const text = JSON.stringify([lasting, ended]);
   if (text === shownText) return;
   shownText = text;
 
-  operationsBar.hidden = lasting.length === 0 && unexpected.length === 0;
+  const urgent = ended.filter(({ operationId, status }) => status !== "REFUSED" || watched.has(operationId));
+  const refused = ended.filter((operation) => !urgent.includes(operation));
+  const wasOpen = operationsBar.querySelector("details")?.open ?? false;
+
+  operationsBar.hidden = lasting.length === 0 && ended.length === 0;
   fill(
     operationsBar,
-    unexpected.map(endNotice),
+    urgent.slice(0, SHOWN_MAX).map(endNotice),
     lasting.slice(0, SHOWN_MAX).map(notice),
     lasting.length > SHOWN_MAX && el("p.small.soft", t("More changes are in progress.")),
+    refused.length > 0 && refusals(refused, wasOpen),
   );
 }
 
@@ -214,28 +253,24 @@ function show(operations) {
 let timer;
 let isReading = false;
 
-/** Shows the open operations, and keeps doing so while any is at work. An idle desk sends no requests. */
+/** Shows the operations, and keeps doing so while any is at work. An idle desk sends no requests. */
 export async function refreshOperations() {
   const user = session.user()?.id;
-  if (!user) {
-    [openIds, unexpected] = [[], []];
-    return show([]);
-  }
+  if (!user) return show([]);
   if (isReading) return;
 
   clearTimeout(timer);
   isReading = true;
-  let isAtWork = openIds.length > 0;
+  let isAtWork = listed.some(({ finishedAt }) => !finishedAt);
   try {
     // With a token of its own, this request never asks the user to sign in again.
     const token = await session.token();
     if (!token) return;
 
     /** @type {{ operations: Operation[] }} */
-    const { operations } = await api.get("/operations", { limit: 4 * SHOWN_MAX }, { token });
-    await readEnds(operations, token);
+    const { operations } = await api.get("/operations", { includeFailed: true, limit: LISTED_MAX }, { token });
     if (session.user()?.id === user) show(operations);
-    isAtWork = operations.some(({ status }) => status !== "WAITING");
+    isAtWork = operations.some(({ status, finishedAt }) => !finishedAt && status !== "WAITING");
   } catch {
     // The page's own requests report an outage, and the bar keeps what it showed.
   } finally {

@@ -6,10 +6,13 @@ use std::time::Duration;
 use api_app::operations::round;
 use api_base::time;
 use rowlock_client::key::request_key;
-use rowlock_client::operations::{Lease, OVERDUE_AFTER_MS, OperationId, Runner, draft};
+use rowlock_client::operations::{
+    Lease, OVERDUE_AFTER_MS, Operation, OperationFilter, OperationId, Runner, draft,
+};
 use rowlock_client::organisations::MemberRole;
 use rowlock_client::subject::user_id;
-use rowlock_client::types::{EventId, OrganisationId};
+use rowlock_client::types::{EventId, OrganisationId, ShardId};
+use rowlock_proto::ErrorCode;
 use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
@@ -75,10 +78,48 @@ async fn operation_shows_its_progress_and_then_its_outcome() {
 async fn refused_operation_does_not_show_its_refusal() {
     let theatre = Theatre::new().await;
     let (id, mut lease) = theatre.begin(Some(theatre.organisation), 0).await;
-    lease.refuse(br#"{"detail":"anna@example.org"}"#.to_vec()).await.unwrap();
+    lease.refuse(br#"{"detail":"anna@example.org"}"#.to_vec(), ErrorCode::SeatTaken).await.unwrap();
 
     let server = &theatre.server;
-    http!(server, "sam" GET "/operations/{id}" => .status == "REFUSED", json omits "outcome");
+    http!(server, "sam" GET "/operations/{id}"
+        => .status == "REFUSED", .reason == "seat-taken", json omits "outcome");
+}
+
+#[tokio::test]
+async fn list_adds_the_operations_that_were_refused_or_have_skipped_a_part() {
+    let theatre = Theatre::new().await;
+    let Theatre { server, organisation, .. } = &theatre;
+    let (_, mut whole) = theatre.begin(Some(*organisation), 0).await;
+    let (_, mut refused) = theatre.begin(Some(*organisation), 0).await;
+    let (_, mut partial) = theatre.begin(Some(*organisation), 0).await;
+    let (_, mut personal) = theatre.begin(None, 0).await;
+    theatre.begin(Some(*organisation), 0).await;
+
+    // A failed attempt is of no interest once the operation is whole.
+    whole.fail("unavailable").await.unwrap();
+    whole.finish(Vec::new()).await.unwrap();
+    personal.refuse(Vec::new(), ErrorCode::Invalid).await.unwrap();
+    refused.refuse(Vec::new(), ErrorCode::SeatTaken).await.unwrap();
+    server.cluster.advance(1_000);
+    partial.finish_with(Vec::new(), Some("ticket-redeemed".to_owned())).await.unwrap();
+
+    for path in ["/operations".to_owned(), format!("/organisations/{organisation}/operations")] {
+        http!(server, "sam" GET "{path}" => .operations[*].status == ["RUNNING"]);
+        http!(server, "sam" GET "{path}?includeFailed=true"
+            => .operations[*].status == ["RUNNING", "FINISHED", "REFUSED"],
+            .operations[1].reason == "ticket-redeemed", .operations[2].reason == "seat-taken");
+        http!(server, "dan" GET "{path}?includeFailed=true" => .operations len 0);
+    }
+    http!(server, "olga" GET "/operations?includeFailed=true" => .operations len 4);
+    http!(server, "admin" GET "/operations?includeFailed=true" => .operations len 3);
+    http!(server, "sam" GET "/operations?includeFailed=perhaps" => 422 "invalid");
+
+    let later = OperationFilter {
+        failed_since_ms: server.cluster.clock_ms() + 3_600_000,
+        ..OperationFilter::default()
+    };
+    let listed = server.cluster.operations(ShardId(0), &later).await.unwrap();
+    assert!(listed.iter().all(Operation::is_open));
 }
 
 #[tokio::test]
