@@ -209,7 +209,7 @@ pub struct Command {
     pub by: ::prost::bytes::Bytes,
     #[prost(
         oneof = "command::Kind",
-        tags = "10, 11, 12, 13, 14, 15, 280, 281, 20, 21, 22, 23, 24, 25, 26, 27, 28, 50, 51, 52, 53, 54, 55, 301, 302, 170, 171, 330, 350, 60, 61, 62, 172, 173, 174, 484, 485, 175, 520, 521, 220, 221, 321, 510, 30, 31, 240, 320, 300, 340, 360, 363, 400, 420, 460, 200, 201, 202, 203, 205, 290, 291, 204, 260, 180, 500, 40, 41, 150, 151, 152, 493"
+        tags = "10, 11, 12, 13, 14, 15, 280, 281, 20, 21, 22, 23, 24, 25, 26, 27, 28, 50, 51, 52, 53, 54, 55, 301, 302, 170, 171, 330, 350, 60, 61, 62, 172, 173, 174, 484, 485, 175, 520, 521, 220, 221, 321, 510, 30, 31, 240, 320, 300, 340, 360, 363, 400, 420, 460, 530, 200, 201, 202, 203, 205, 290, 291, 204, 260, 180, 500, 40, 41, 150, 151, 152, 493"
     )]
     pub kind: ::core::option::Option<command::Kind>,
 }
@@ -336,6 +336,9 @@ pub mod command {
         /// Changes to all bookings of a purchase, and season cards.
         #[prost(message, tag = "460")]
         Purchase(super::PurchaseCommand),
+        /// The records of seasons and their subscribers.
+        #[prost(message, tag = "530")]
+        Season(::prost::alloc::boxed::Box<super::SeasonCommand>),
         #[prost(message, tag = "200")]
         PauseSales(super::PauseSales),
         #[prost(message, tag = "201")]
@@ -723,6 +726,9 @@ pub struct SetAttributes {
 pub struct GetAttributes {
     #[prost(message, optional, tag = "1")]
     pub holder: ::core::option::Option<AttributeHolder>,
+    /// Asks for the holder's SeasonRecords instead. A node of 0.3.0 has none, and answers with the attributes.
+    #[prost(bool, tag = "2")]
+    pub season_records: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AttributeHolder {
@@ -1921,6 +1927,248 @@ pub struct AmendSeasonHold {
     #[prost(message, repeated, tag = "10")]
     pub types: ::prost::alloc::vec::Vec<TypedPrice>,
 }
+/// The records of seasons and their subscribers. They need cluster version 5. Sellers only.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SeasonCommand {
+    #[prost(oneof = "season_command::Kind", tags = "1, 2, 3, 4, 5")]
+    pub kind: ::core::option::Option<season_command::Kind>,
+}
+/// Nested message and enum types in `SeasonCommand`.
+pub mod season_command {
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Kind {
+        #[prost(message, tag = "1")]
+        PutSeason(super::PutSeason),
+        #[prost(message, tag = "2")]
+        PutDateSeason(super::PutDateSeason),
+        #[prost(message, tag = "3")]
+        RemoveDateSeason(super::RemoveDateSeason),
+        #[prost(message, tag = "4")]
+        HoldSubscription(super::HoldSubscription),
+        #[prost(message, tag = "5")]
+        PutSubscription(super::PutSubscription),
+    }
+}
+/// Replaces a season's record, or without `new` deletes it. Refused as `already-exists` unless the record is `seen` or
+/// `new`. `season` is the name that holds the season's attributes, and decides the slot.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct PutSeason {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub season: ::prost::bytes::Bytes,
+    #[prost(message, optional, tag = "2")]
+    pub seen: ::core::option::Option<SeasonFacts>,
+    #[prost(message, optional, tag = "3")]
+    pub new: ::core::option::Option<SeasonFacts>,
+}
+/// Adds a season to a date or replaces it, and changes its channel: both or neither.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PutDateSeason {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub event: ::prost::bytes::Bytes,
+    #[prost(message, optional, tag = "2")]
+    pub season: ::core::option::Option<DateSeason>,
+    #[prost(message, optional, tag = "3")]
+    pub channel: ::core::option::Option<SeasonChannel>,
+}
+/// Removes a season from a date. Its channel stays as it is.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RemoveDateSeason {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub event: ::prost::bytes::Bytes,
+    #[prost(string, tag = "2")]
+    pub season: ::prost::alloc::string::String,
+}
+/// HoldForSeasonWith for a lead, which stores its subscription too. The event inside `hold` is ignored.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct HoldSubscription {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub event: ::prost::bytes::Bytes,
+    #[prost(message, optional, tag = "2")]
+    pub hold: ::core::option::Option<HoldForSeason>,
+    #[prost(message, optional, tag = "3")]
+    pub options: ::core::option::Option<SeasonOptions>,
+    #[prost(message, optional, tag = "4")]
+    pub subscription: ::core::option::Option<Subscription>,
+}
+/// Replaces a lead's subscription. Refused as `already-exists` unless the record is `seen` or `new`.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct PutSubscription {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub booking: ::prost::bytes::Bytes,
+    #[prost(message, optional, tag = "2")]
+    pub seen: ::core::option::Option<Subscription>,
+    #[prost(message, optional, tag = "3")]
+    pub new: ::core::option::Option<Subscription>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SeasonFacts {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// At most 32.
+    #[prost(bytes = "bytes", repeated, tag = "2")]
+    pub dates: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    /// The price of all dates, by category.
+    #[prost(uint64, repeated, tag = "3")]
+    pub prices: ::prost::alloc::vec::Vec<u64>,
+    #[prost(message, repeated, tag = "4")]
+    pub concessions: ::prost::alloc::vec::Vec<ConcessionPrice>,
+    /// The numbers of seats and areas in the plan that all dates had.
+    #[prost(uint32, tag = "5")]
+    pub common_seats: u32,
+    #[prost(uint32, tag = "6")]
+    pub common_areas: u32,
+    /// The start of the online sale, and the end of the time in which seats are kept for subscribers. Each may be 0.
+    #[prost(uint64, tag = "7")]
+    pub opens_ms: u64,
+    #[prost(uint64, tag = "8")]
+    pub kept_until_ms: u64,
+    #[prost(bool, tag = "9")]
+    pub is_paused: bool,
+    #[prost(bool, tag = "10")]
+    pub is_being_deleted: bool,
+    /// The date that holds the renewals, and their latest deadline.
+    #[prost(bytes = "bytes", tag = "11")]
+    pub renewal_date: ::prost::bytes::Bytes,
+    #[prost(uint64, tag = "12")]
+    pub renew_until_ms: u64,
+    /// The key of the request that created the season.
+    #[prost(bytes = "bytes", tag = "13")]
+    pub request: ::prost::bytes::Bytes,
+}
+/// A season's prices for a ticket type, by category.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ConcessionPrice {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(uint64, repeated, tag = "2")]
+    pub prices: ::prost::alloc::vec::Vec<u64>,
+}
+/// A season, as one of its dates records it. While it is closed, no hold or payment of the season begins on that date.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DateSeason {
+    #[prost(string, tag = "1")]
+    pub season: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub channel: ::prost::alloc::string::String,
+    #[prost(string, repeated, tag = "3")]
+    pub concessions: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(bool, tag = "4")]
+    pub is_closed: bool,
+}
+/// A change of the channel in which a date keeps seats for a season, by the rules of PutChannel and ReleaseChannel.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SeasonChannel {
+    #[prost(oneof = "season_channel::Kind", tags = "1, 2, 3")]
+    pub kind: ::core::option::Option<season_channel::Kind>,
+}
+/// Nested message and enum types in `SeasonChannel`.
+pub mod season_channel {
+    #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Kind {
+        #[prost(message, tag = "1")]
+        Unchanged(super::Done),
+        #[prost(message, tag = "2")]
+        KeepUntil(super::KeepChannelUntil),
+        #[prost(message, tag = "3")]
+        Release(super::Done),
+    }
+}
+/// 0 stands for no end.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct KeepChannelUntil {
+    #[prost(uint64, tag = "1")]
+    pub closes_ms: u64,
+}
+/// The terms of one subscriber. A lead without this record has them in attributes, as before cluster version 5.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Subscription {
+    /// The subscriber's number in the organiser's list. It is erased with the buyer.
+    #[prost(string, tag = "1")]
+    pub reference: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "2")]
+    pub own_prices: ::core::option::Option<OwnPrices>,
+    #[prost(message, repeated, tag = "3")]
+    pub substitutes: ::prost::alloc::vec::Vec<Substitute>,
+    #[prost(bool, tag = "4")]
+    pub is_declined: bool,
+    #[prost(bool, tag = "5")]
+    pub is_withdrawn: bool,
+    /// The date on which the renewal is offered again, since the date of its lead was cancelled.
+    #[prost(bytes = "bytes", tag = "6")]
+    pub next_date: ::prost::bytes::Bytes,
+    /// Missing: the places in the lead's SeasonDate.
+    #[prost(message, optional, tag = "7")]
+    pub places: ::core::option::Option<SubscribedPlaces>,
+}
+/// The prices of all dates, by category, that a renewal keeps when those of its season change.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct OwnPrices {
+    #[prost(uint64, repeated, tag = "1")]
+    pub full: ::prost::alloc::vec::Vec<u64>,
+    #[prost(message, repeated, tag = "2")]
+    pub concessions: ::prost::alloc::vec::Vec<ConcessionPrice>,
+}
+/// A seat that stands in for a subscriber's own on one date.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Substitute {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub date: ::prost::bytes::Bytes,
+    #[prost(uint32, tag = "2")]
+    pub own_seat: u32,
+    #[prost(uint32, tag = "3")]
+    pub seat: u32,
+}
+/// Places in the plan of `date`, with the concession of each. Without any, the subscription has ended.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SubscribedPlaces {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub date: ::prost::bytes::Bytes,
+    #[prost(uint32, repeated, tag = "2")]
+    pub seats: ::prost::alloc::vec::Vec<u32>,
+    #[prost(uint32, repeated, tag = "3")]
+    pub areas: ::prost::alloc::vec::Vec<u32>,
+    #[prost(string, repeated, tag = "4")]
+    pub types: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// The records of one holder of attributes. A season's name has the first, a date the second, and a lead the third.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SeasonRecords {
+    #[prost(message, optional, tag = "1")]
+    pub season: ::core::option::Option<SeasonFacts>,
+    #[prost(message, repeated, tag = "2")]
+    pub date_seasons: ::prost::alloc::vec::Vec<DateSeason>,
+    #[prost(message, optional, tag = "3")]
+    pub subscription: ::core::option::Option<Subscription>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SeasonHoldFilter {
+    #[prost(string, tag = "1")]
+    pub season: ::prost::alloc::string::String,
+    #[prost(bool, tag = "2")]
+    pub only_leads: bool,
+    /// Selects only renewals that own their places and are not sold.
+    #[prost(bool, tag = "3")]
+    pub only_open_renewals: bool,
+    /// At most 2,000. If there are any, selects the bookings whose reference, email address in lower case, or else name is
+    /// one of them. A booking whose holder the shard can't tell is selected too.
+    #[prost(string, repeated, tag = "4")]
+    pub persons: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// A page may be empty. `next` is absent on the last.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SeasonHolds {
+    #[prost(message, repeated, tag = "1")]
+    pub bookings: ::prost::alloc::vec::Vec<SeasonBooking>,
+    #[prost(uint32, optional, tag = "2")]
+    pub next: ::core::option::Option<u32>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SeasonBooking {
+    #[prost(message, optional, tag = "1")]
+    pub booking: ::core::option::Option<Booking>,
+    #[prost(message, optional, tag = "2")]
+    pub subscription: ::core::option::Option<Subscription>,
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RefundDetail {
     #[prost(uint32, tag = "1")]
@@ -2973,6 +3221,9 @@ pub struct ListBookings {
     pub after_seq: u32,
     #[prost(uint32, tag = "3")]
     pub limit: u32,
+    /// Asks for the bookings that match, as SeasonHolds. A node of 0.3.0 ignores it, and lists all.
+    #[prost(message, optional, tag = "4")]
+    pub season_holds: ::core::option::Option<SeasonHoldFilter>,
 }
 /// The bookings that have or had these seats, after the one with the number `after_seq`.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3121,7 +3372,7 @@ pub struct ListWaiters {
 pub struct QueryReply {
     #[prost(
         oneof = "query_reply::Kind",
-        tags = "10, 11, 12, 13, 14, 157, 15, 16, 17, 19, 440, 20, 270, 21, 22, 240, 241, 200, 220, 321, 322, 155, 320, 430, 437, 330, 332, 461, 260, 180, 500, 261, 300, 340, 301, 302, 360, 361, 364, 363, 400, 401, 170, 402, 410, 411, 276, 150, 412, 413, 65, 350, 420"
+        tags = "10, 11, 12, 13, 14, 157, 15, 16, 17, 19, 440, 20, 270, 21, 22, 240, 241, 200, 220, 321, 322, 155, 320, 430, 437, 330, 332, 461, 260, 180, 500, 261, 300, 340, 301, 302, 360, 361, 364, 363, 400, 401, 170, 402, 410, 411, 276, 150, 412, 413, 65, 350, 530, 531, 420"
     )]
     pub kind: ::core::option::Option<query_reply::Kind>,
 }
@@ -3234,6 +3485,10 @@ pub mod query_reply {
         BuyerRules(super::BuyerRules),
         #[prost(message, tag = "350")]
         Attributes(super::Attributes),
+        #[prost(message, tag = "530")]
+        SeasonRecords(::prost::alloc::boxed::Box<super::SeasonRecords>),
+        #[prost(message, tag = "531")]
+        SeasonHolds(super::SeasonHolds),
         #[prost(message, tag = "420")]
         Risk(super::RiskReply),
     }
@@ -5658,6 +5913,9 @@ pub struct OperationStanding {
     /// At most 256 KiB: the phase and the cursor, and at the end the outcome.
     #[prost(bytes = "bytes", tag = "10")]
     pub state: ::prost::bytes::Bytes,
+    /// True if only emails and the like are left. The operation is then not exclusive for the rest of its life.
+    #[prost(bool, tag = "11")]
+    pub frees_subject: bool,
 }
 /// Only the cluster's own principal may send these.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -5706,6 +5964,8 @@ pub struct OperationFilter {
     pub organisation: ::prost::bytes::Bytes,
     #[prost(bool, tag = "3")]
     pub with_finished: bool,
+    #[prost(uint64, tag = "4")]
+    pub failed_since_ms: u64,
 }
 /// Lists operations in the order of their ids, without their goals and states.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -7514,6 +7774,9 @@ pub struct PurchaseMember {
     /// The amount that was charged, and neither paid back, carried on nor charged back.
     #[prost(uint64, tag = "7")]
     pub kept: u64,
+    /// The keys of its refunds and exchanges.
+    #[prost(bytes = "bytes", repeated, tag = "8")]
+    pub change_keys: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
 }
 /// A part of a booking's payment, or a move away from it. A moved booking has all changes up to `epoch`.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -9452,13 +9715,13 @@ pub struct Hello {
     /// The highest cluster version at which the sender agrees that a new shard begins.
     #[prost(uint32, tag = "10")]
     pub cluster_version_initial: u32,
-    /// How much the sender's store has synced.
+    /// The point up to which the sender's store is synced.
     #[prost(message, optional, tag = "11")]
     pub mark: ::core::option::Option<StoreMark>,
     /// The newest mark of the receiver's store that the sender has seen. A receiver that has less is in doubt.
     #[prost(message, optional, tag = "12")]
     pub remembered: ::core::option::Option<StoreMark>,
-    /// What the sender's replicas know to be committed. Sent when a stream of frames or a snapshot begins.
+    /// The entries that the sender's replicas know to be committed. Sent when a stream of frames or a snapshot begins.
     #[prost(message, repeated, tag = "13")]
     pub histories: ::prost::alloc::vec::Vec<ShardHistory>,
     /// The sender is sealed, so the receiver must not sell, even if it has lost its own seal.

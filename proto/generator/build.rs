@@ -22,6 +22,10 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut builder = tonic_prost_build::configure().boxed(".rowlock.v1.Call.trace");
     // It would be the largest answer, and make every other one as large.
     builder = builder.boxed(".rowlock.v1.QueryReply.kind.booking_with_event");
+    // These are rare and large, and would make every command and answer as large.
+    builder = builder
+        .boxed(".rowlock.v1.Command.kind.season")
+        .boxed(".rowlock.v1.QueryReply.kind.season_records");
     // Few bookings have these, and every answer to a hold would carry their size.
     builder =
         builder.boxed(".rowlock.v1.Booking.purchase").boxed(".rowlock.v1.Booking.pending_change");

@@ -33,7 +33,8 @@ impl Client {
 
     /// Returns a holder's attributes. An unknown holder has none.
     pub async fn attributes(&self, holder: Holder) -> Result<Attributes, Error> {
-        let query = Ask::GetAttributes(v1::GetAttributes { holder: holder.into_wire() });
+        let query = v1::GetAttributes { holder: holder.into_wire(), season_records: false };
+        let query = Ask::GetAttributes(query);
         Ok(self.read(holder.slot(), query, case!(Found::Attributes)).await?.value)
     }
 }

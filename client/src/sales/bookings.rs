@@ -118,7 +118,7 @@ impl Client {
         limit: u32,
     ) -> Result<Answered<Page<Booking>>, Error> {
         let kind =
-            Query::ListBookings(v1::ListBookings { event: event.into_wire(), after_seq, limit });
+            Query::ListBookings(v1::ListBookings { event: event.into_wire(), after_seq, limit, season_holds: None });
         self.read(event.slot(), kind, case!(Found::Bookings(list) => (list.bookings, list.more)))
             .await
     }

@@ -135,7 +135,8 @@ impl Client {
         after_seq: u32,
         limit: u32,
     ) -> Result<Answered<Page<Order>>, Error> {
-        let query = v1::ListBookings { event: event.into_wire(), after_seq, limit };
+        let query =
+            v1::ListBookings { event: event.into_wire(), after_seq, limit, season_holds: None };
         let page = case!(Found::Bookings(list) => (list.bookings, list.more));
         self.read(event.slot(), Ask::ListBookings(query), page).await
     }

@@ -7,5 +7,6 @@ mod decoded_changes;
 mod engine_documentation;
 mod fake;
 mod replicas;
+mod season_records;
 mod user_lists;
 mod watch;

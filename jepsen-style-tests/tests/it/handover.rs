@@ -283,6 +283,7 @@ fn scans_let_a_later_query_and_other_tasks_pass() {
                     event,
                     after_seq: number,
                     limit: 10,
+                    season_holds: None,
                 })
             } else {
                 v1::query::Kind::GetEvent(v1::GetEvent { event })

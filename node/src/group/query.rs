@@ -21,7 +21,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use rowlock_core::directory::user_lists::{Age, RowKey};
 use rowlock_core::rows::{Missing, Wanted, old_listings};
-use rowlock_core::{Blocked, MoneyFilter, Revenue, State};
+use rowlock_core::{Blocked, MoneyFilter, Revenue, SeasonHolds, State};
 use rowlock_proto::ErrorCode::{
     self, BookingNotFound, EventNotFound, OrganisationNotFound, QueueNotFound, QueueNotJoined,
     SeatMapNotFound, UserNotFound, VenueNotFound, WaitlistNotJoined,
@@ -36,6 +36,7 @@ use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_types::attributes::{Attributes, Holder};
 use rowlock_types::imports::{BATCH_TICKETS_MAX, BarcodeHash, ImportedTicket, ROOM_TICKETS_MAX};
 use rowlock_types::money::ExchangeOrder;
+use rowlock_types::money::season_records::{SeasonHoldFilter, SeasonRecords, Subscription};
 use rowlock_types::operations::OperationFilter;
 use rowlock_types::requests::RequestId;
 use rowlock_types::{BookingView, Cart, EventView, Refusal, Subject, field, malformed};
@@ -177,6 +178,13 @@ queries! {
         ids.first().map_or(Memory, |id| Booking(id.locator())),
         state(|it| Ok((Vec::from_iter(ids.iter().filter_map(|&id| it.booking(id))), false)))
         => Bookings(BookingList { bookings, more });
+    ListBookings if wire.season_holds.is_some() => SeasonHolds(
+        event: EventId,
+        filter: SeasonHoldFilter = season_filter(wire.season_holds)?,
+        after_seq: u32,
+        limit: usize = page(wire.limit)
+    ), Scan(Some(*event)),
+        state(|it| it.season_holds(event, &filter, after_seq, limit).ok_or(EventNotFound)) => SeasonHolds(season_holds);
     ListBookings => Bookings(event: EventId, after_seq: u32, limit: usize = page(wire.limit)), Scan(Some(*event)),
         state(|it| it.bookings_of(event, after_seq, limit).ok_or(EventNotFound))
         => Bookings(BookingList { bookings, more });
@@ -306,6 +314,14 @@ queries! {
         state(|it| Ok(it.shifts(organisation, clerk, (from_ms, until_ms)))) => Shifts(ShiftList { shifts });
 
     // The shard, and data of several kinds of objects.
+    GetAttributes if wire.season_records => SeasonRecords(holder: Holder),
+        match holder {
+            Holder::Event(event) => Summary(*event),
+            Holder::Booking(booking) => Booking(booking.locator()),
+            Holder::Name(name) => Rows(Wanted::Season(u128::from_be_bytes(*name))),
+            Holder::Venue(_) | Holder::Organisation(_) => Memory,
+        },
+        state(|it| Ok(it.season_records(holder))) => SeasonRecords(season_records);
     GetAttributes => Attributes(holder: Holder),
         match holder {
             Holder::Event(event) => Summary(*event),
@@ -508,6 +524,12 @@ fn money_filter(wire: v1::MoneyFilter) -> Result<MoneyFilter, Refusal> {
     })
 }
 
+fn season_filter(wire: Option<v1::SeasonHoldFilter>) -> Result<SeasonHoldFilter, Refusal> {
+    let filter: SeasonHoldFilter = field("season_holds", wire)?;
+    filter.check()?;
+    Ok(filter)
+}
+
 fn email_address(email: String) -> Result<String, Refusal> {
     if email.len() > EMAIL_BYTES_MAX {
         return Err(malformed("email address is too long"));
@@ -538,6 +560,18 @@ fn booking_with_event(found: (BookingView, Attributes, EventView)) -> Box<v1::Bo
         attributes: Some(found.1.into_wire()),
         event: Some(found.2.into_wire()),
     })
+}
+
+fn season_records(records: SeasonRecords) -> Box<v1::SeasonRecords> {
+    Box::new(records.into_wire())
+}
+
+fn season_holds(page: SeasonHolds) -> v1::SeasonHolds {
+    let encode = |(booking, subscription): (BookingView, Option<Subscription>)| v1::SeasonBooking {
+        booking: Some(booking.into_wire()),
+        subscription: subscription.map(IntoWire::into_wire),
+    };
+    v1::SeasonHolds { bookings: page.bookings.into_iter().map(encode).collect(), next: page.next }
 }
 
 /// Groups the seats by reason.

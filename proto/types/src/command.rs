@@ -38,6 +38,7 @@ use crate::limits::{
 use crate::money::MoneyCommand;
 use crate::money::purchases::PurchaseCommand;
 use crate::money::reservations::{Reservation, WantedPlaces};
+use crate::money::season_records::SeasonCommand;
 use crate::money::seasons::{
     SeasonAmendment, SeasonHold, SeasonOptions, TypedPrice, check_link, check_typed_prices,
 };
@@ -365,6 +366,9 @@ pub enum CommandKind {
     Risk(RiskCommand),
     /// Changes to all bookings of a purchase, and season cards.
     Purchase(PurchaseCommand),
+    /// The records of seasons and their subscribers.
+    #[wire(from = season_from_wire)]
+    Season(SeasonCommand),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Default, FromWire)]
@@ -408,6 +412,14 @@ fn with_shared_seats_from_wire(
     let rowlock_proto::v1::WithSharedSeats { channels, command } = *wire;
     let kind = crate::wire::field("command", command.and_then(|it| it.kind))?;
     Ok(CommandKind::WithSharedSeats { channels, kind })
+}
+
+#[cfg(feature = "grpc")]
+#[allow(clippy::allow_attributes, clippy::boxed_local, reason = "prost boxes this large message")]
+fn season_from_wire(
+    wire: Box<rowlock_proto::v1::SeasonCommand>,
+) -> Result<CommandKind, crate::wire::Error> {
+    SeasonCommand::from_wire(*wire).map(CommandKind::Season)
 }
 
 fn check_with_shared_seats(channels: &[String], kind: &CommandKind) -> Result<(), Refusal> {
@@ -673,6 +685,15 @@ commands! {
         463 "carry-cards" 3 => CarryCards { booking, cards } since V4, Upkeep, of_booking(booking), [];
     }
 
+    // The migration of older seasons sends these, so a shard that is short of space refuses only the hold.
+    group 150 => Season(SeasonCommand) {
+        530 "put-season" 0 => Put { season as Raw, seen, new } since V5, Upkeep, None, [Wanted::Season(*season)];
+        531 "put-date-season" 1 => PutDate { event, season, channel } since V5, Upkeep, of_event(event), [];
+        532 "remove-date-season" 2 => RemoveDate { event, season } since V5, Upkeep, of_event(event), [];
+        533 "hold-subscription" 3 => Hold { event, hold, options, subscription } since V5, Grows, of_event(event), [];
+        534 "put-subscription" 4 => PutSubscription { booking, seen, new } since V5, Upkeep, of_booking(booking), [];
+    }
+
     // The layouts of these commands are in the core's `codec/legacy`. Each line reserves a pair of tags: the tag of the
     // command or its group, and the tag within the group.
     legacy {
@@ -844,6 +865,7 @@ impl CommandKind {
             }
             Self::Risk(risk) => risk.check(),
             Self::Purchase(purchase) => purchase.check(),
+            Self::Season(season) => season.check(),
             Self::SetBuyer { buyer, .. } => buyer.as_ref().map_or(Ok(()), |buyer| buyer.check()),
             Self::CorrectBuyer { buyer, .. } => buyer.check(),
             Self::AddUser { name, kind, .. } => kind.check_added(name),

@@ -38,6 +38,8 @@ pub enum Wanted {
     Journal(RequestId),
     /// Kind and ID of a holder that belongs to no event.
     Attributes(u8, u128),
+    /// A season's record, by the ID of the holder of its attributes.
+    Season(u128),
     /// The layout of a seat map, or the parts so far of its upload.
     SeatMap(SeatMapHash),
     /// A seat map, and the bytes of one of its parts.

@@ -165,6 +165,7 @@ pub use self::seats::booking::{Booking, Extras, Payment, Place, Places};
 pub use self::small_map::SmallMap;
 pub use self::state::eviction::ColdEventReader;
 pub use self::state::invariants::AUDIT_EVERY;
+pub use self::state::query::seasons::SeasonHolds;
 pub use self::state::query::seat_state;
 pub use self::state::query::unfinished_money::MoneyFilter;
 pub use self::state::requests::JOURNAL_REQUESTS_MAX;

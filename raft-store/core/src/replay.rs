@@ -412,7 +412,7 @@ impl Rules {
         self.0 >= ClusterVersion::V5
     }
 
-    /// Only `FollowChange` gives a buyer or new codes to a sold booking whose purchase has others.
+    /// Only `FollowChange` changes or deletes the buyer, or renews the codes, of a sold booking whose purchase has others.
     ///
     /// Earlier versions changed such a booking alone, so a replay under this rule would bring back old codes and links.
     #[inline]
@@ -434,6 +434,46 @@ impl Rules {
     /// Earlier versions refused those seats as taken, so a replay under this rule would grant holds that were refused.
     #[inline]
     pub(crate) fn renewal_succeeds_earlier_hold(self) -> bool {
+        self.0 >= ClusterVersion::V5
+    }
+
+    /// A sale's end and an event's start are not brought before the deadline of an open renewal.
+    ///
+    /// Earlier versions accepted that, so a replay under this rule would keep sales open that have ended.
+    #[inline]
+    pub(crate) fn sale_outlasts_renewals(self) -> bool {
+        self.0 >= ClusterVersion::V5
+    }
+
+    /// Ordinary commands change neither a season's channel nor the ticket types that it or an open renewal needs.
+    ///
+    /// Earlier versions accepted them, so a replay under this rule would judge later holds by other terms.
+    #[inline]
+    pub(crate) fn seasons_keep_their_terms(self) -> bool {
+        self.0 >= ClusterVersion::V5
+    }
+
+    /// No ticket is sent to somebody else while the event's attribute turns transfers off.
+    ///
+    /// Earlier versions did not read it, so a replay under this rule would invalidate codes that friends hold.
+    #[inline]
+    pub(crate) fn transfers_can_be_off(self) -> bool {
+        self.0 >= ClusterVersion::V5
+    }
+
+    /// A date of a run moves only to the time that its attribute names as claimed.
+    ///
+    /// Earlier versions had no such attribute, so a replay under this rule would leave dates at their old times.
+    #[inline]
+    pub(crate) fn run_date_claims_its_time(self) -> bool {
+        self.0 >= ClusterVersion::V5
+    }
+
+    /// A new lead of a season ticket gets a subscription, so only a lead without one can have terms in attributes.
+    ///
+    /// Earlier versions left its terms to attributes, so a replay under this rule would hide them behind an empty record.
+    #[inline]
+    pub(crate) fn new_lead_has_subscription(self) -> bool {
         self.0 >= ClusterVersion::V5
     }
 

@@ -59,6 +59,8 @@ pub(crate) struct Faults {
     pub(crate) late: Mutex<Option<oneshot::Receiver<()>>>,
     /// While set, seat maps can't be read.
     pub(crate) maps_down: AtomicBool,
+    /// This booking can't be read, as if its shard were down.
+    pub(crate) unreadable_booking: Mutex<Option<rowlock_proto::BookingId>>,
     /// Bookings behind this number can't be read.
     pub(crate) readable: AtomicU32,
     /// While set, the answer to a command that attaches an intent is lost, and the cluster is unavailable from then
@@ -107,6 +109,7 @@ impl Default for Faults {
             before_season_hold: Mutex::new(None),
             lose_outcomes: AtomicBool::new(false),
             maps_down: AtomicBool::new(false),
+            unreadable_booking: Mutex::new(None),
             readable: AtomicU32::new(u32::MAX),
             lose_attach: AtomicBool::new(false),
             changes_at_once: AtomicUsize::new(usize::MAX),
@@ -163,7 +166,12 @@ impl Faults {
                     self.rules_read.fetch_add(1, Ordering::SeqCst);
                     false
                 }
-                Some(Query::GetBooking(_) | Query::GetAttributes(_) | Query::GetEvent(_)) => {
+                Some(Query::GetBooking(get)) => {
+                    self.orders_read.fetch_add(1, Ordering::SeqCst);
+                    let unreadable = *self.unreadable_booking.lock().unwrap();
+                    unreadable.is_some_and(|id| get.booking[..] == id.to_bytes())
+                }
+                Some(Query::GetAttributes(_) | Query::GetEvent(_)) => {
                     self.orders_read.fetch_add(1, Ordering::SeqCst);
                     false
                 }
@@ -235,6 +243,13 @@ fn is_step_of_payment(body: &Body) -> bool {
             | Command::LinkSeason(_)
             | Command::Terms(_),
         ) => true,
+        Some(Command::Season(season)) => !matches!(
+            season.kind,
+            Some(
+                v1::season_command::Kind::PutSeason(_)
+                    | v1::season_command::Kind::PutSubscription(_)
+            )
+        ),
         Some(Command::Money(money)) => matches!(
             money.kind,
             Some(

@@ -7,8 +7,12 @@ use std::time::Duration;
 use futures_util::future::join;
 use rowlock_client::combined::{CombinedOrder, OrderShare};
 use rowlock_client::reservations::{Reservation, WantedPlaces};
-use rowlock_client::seasons::{SeasonAmendment, SeasonDate, SeasonHold, SeasonOptions, TypedPrice};
+use rowlock_client::seasons::{
+    DateSeason, SeasonAmendment, SeasonChannel, SeasonDate, SeasonFacts, SeasonHold,
+    SeasonHoldFilter, SeasonOptions, Subscription, TypedPrice,
+};
 use rowlock_client::terms::Channel;
+use rowlock_client::types::Buyer;
 use rowlock_client::{CLUSTER, Client};
 use rowlock_jepsen_workload::driver::RunningWorkload;
 use rowlock_jepsen_workload::stage::PRICE;
@@ -31,7 +35,8 @@ pub(super) fn open(people: People) -> RunningWorkload {
     let amended: Script = |runner, client| Box::pin(amend_and_pay(runner, client));
     let lapsing: Script = |runner, client| Box::pin(lapse(runner, client));
     let reserving: Script = |runner, client| Box::pin(reserve(runner, client));
-    let scripts = [amended, amended, lapsing, reserving];
+    let subscribing: Script = |runner, client| Box::pin(subscribe(runner, client));
+    let scripts = [amended, amended, lapsing, reserving, subscribing];
     script::start(people, Part::Renewals, 0x7265_6e65_0000_0000, &scripts)
 }
 
@@ -176,6 +181,95 @@ async fn reserve(runner: &Runner, client: &Client) -> Result<(), Stop> {
 
     let expected = is_decided.then_some(ErrorCode::SeatTaken);
     expect("P1: a seat after its reservation", refusal(take_seat().await)?, expected)
+}
+
+/// Two servers change a season at once. Exactly one succeeds, and the record is its own.
+async fn create_season(runner: &Runner, client: &Client, id: &str) -> Result<(), Stop> {
+    let priced = |price| Some(SeasonFacts { prices: vec![price], ..SeasonFacts::default() });
+    runner.send(|key| client.put_season(id, None, priced(1), CLUSTER, key)).await?;
+
+    let change = |price| {
+        runner.send(move |key| client.put_season(id, priced(1), priced(price), CLUSTER, key))
+    };
+    let (first, second) = Box::pin(join(change(2), change(3))).await;
+    let (winner, lost) = match (refusal(first)?, refusal(second)?) {
+        (None, lost) => (2, lost),
+        (lost, _) => (3, lost),
+    };
+    expect("the slower change", lost, Some(ErrorCode::AlreadyExists))?;
+    expect("a season", ask(|| client.season(id)).await?.value, priced(winner))
+}
+
+/// Offers a renewal with a reference, and declines it after its buyer was erased.
+async fn offer_and_erase(
+    runner: &Runner,
+    client: &Client,
+    event: EventId,
+    hold: &SeasonHold,
+) -> Result<(), Stop> {
+    let offered = Subscription { reference: "A-1".to_owned(), ..Subscription::default() };
+    let hold_lead = |key| {
+        let options = SeasonOptions::default();
+        client.hold_subscription(event, hold.clone(), options, offered.clone(), CLUSTER, key)
+    };
+    let lead = runner.send(hold_lead).await?.id;
+
+    let (season, persons) = (hold.date.season.clone(), vec![offered.reference.clone()]);
+    let filter = SeasonHoldFilter { season, persons, ..SeasonHoldFilter::default() };
+    let (found, _) = ask(|| client.season_holds(event, &filter, 0, 0)).await?.value;
+    let found = Vec::from_iter(found.into_iter().map(|it| (it.order.id, it.subscription)));
+    expect("a subscriber's leads", found, vec![(lead, Some(offered.clone()))])?;
+
+    runner.send(|key| client.set_buyer(lead, None, hold.user, key)).await?;
+    let declined = Subscription { is_declined: true, ..offered.clone() };
+    let decline = |seen: Subscription| {
+        let new = declined.clone();
+        runner.send(move |key| {
+            client.put_subscription(lead, Some(seen.clone()), new.clone(), CLUSTER, key)
+        })
+    };
+    refused(decline(offered.clone()).await, ErrorCode::AlreadyExists)?;
+    decline(Subscription::default()).await?;
+
+    let erased = Subscription { is_declined: true, ..Subscription::default() };
+    expect("an erased subscription", ask(|| client.subscription(lead)).await?.value, Some(erased))
+}
+
+/// A season is created, gets a subscriber, and is closed and removed.
+async fn subscribe(runner: &Runner, client: &Client) -> Result<(), Stop> {
+    let id = format!("ssn-{:x}", runner.id());
+    Box::pin(create_season(runner, client, &id)).await?;
+
+    let event = runner.event(client).await?;
+    let season = |is_closed| DateSeason {
+        season: id.clone(),
+        channel: SEASON.to_owned(),
+        concessions: Vec::new(),
+        is_closed,
+    };
+    let put = |season: DateSeason, channel: SeasonChannel| {
+        runner.send(move |key| client.put_date_season(event, season.clone(), channel, CLUSTER, key))
+    };
+    refused(put(season(true), SeasonChannel::Release).await, ErrorCode::ChannelNotFound)?;
+    put(season(false), SeasonChannel::KeepUntil { closes_ms: 0 }).await?;
+
+    let categories = ask(|| client.event(event)).await?.value.spec.prices.len();
+    let mut hold = offer(UserId(runner.id()), &vec![SHARE; categories], None, 0);
+    hold.date.season.clone_from(&id);
+    hold.buyer = Some(Buyer { name: "Ann".to_owned(), ..Buyer::default() });
+    Box::pin(offer_and_erase(runner, client, event, &hold)).await?;
+
+    put(season(true), SeasonChannel::Unchanged).await?;
+    (hold.user, hold.date.seats) = (UserId(runner.id()), vec![1]);
+    let hold_another = |key| {
+        let (options, subscription) = (SeasonOptions::default(), Subscription::default());
+        client.hold_subscription(event, hold.clone(), options, subscription, CLUSTER, key)
+    };
+    refused(runner.send(hold_another).await, ErrorCode::SalePaused)?;
+
+    any_refusal(runner.send(|key| client.remove_date_season(event, &id, STAFF, key)).await)?;
+    runner.send(|key| client.remove_date_season(event, &id, CLUSTER, key)).await?;
+    expect("a date's seasons", ask(|| client.date_seasons(event)).await?.value, Vec::new())
 }
 
 /// A rival asks for an offered seat around its deadline, and gets it only once the offer has lapsed.

@@ -64,7 +64,13 @@ pub fn check_body(scope: Scope, call: &v1::Call) -> Result<(), Refusal> {
 /// A backup reads the position of each shard, and the record of API servers, which is stored in attributes.
 fn is_query_of_backups(call: &v1::Call) -> bool {
     let Some(v1::call::Body::Query(query)) = &call.body else { return false };
-    matches!(query.kind, Some(v1::query::Kind::ShardStats(_) | v1::query::Kind::GetAttributes(_)))
+    matches!(
+        query.kind,
+        Some(
+            v1::query::Kind::ShardStats(_)
+                | v1::query::Kind::GetAttributes(v1::GetAttributes { season_records: false, .. })
+        )
+    )
 }
 
 /// Returns the message for a caller whose scope does not allow `action`.

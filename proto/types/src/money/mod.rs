@@ -6,6 +6,7 @@ pub mod moves;
 pub mod purchases;
 mod refund_report;
 pub mod reservations;
+pub mod season_records;
 pub mod seasons;
 
 use bincode::{Decode, Encode};

@@ -153,6 +153,9 @@ impl Context<'_> {
     pub(crate) fn put_buyer(&mut self, seq: u32, buyer: Option<&Buyer>) {
         if self.event.buyers.put(seq, buyer) {
             self.outbox.touch(RecordKey::Buyers(self.event.no(), block(seq)));
+            if buyer.is_none() {
+                self.erase_reference(seq);
+            }
         }
     }
 

@@ -17,6 +17,7 @@ use rowlock_proto::ids::{BookingId, EventId, RequestKey, SeatMapHash, UserId};
 use rowlock_proto::shard::Slot;
 use rowlock_types::access::BookingAccess;
 use rowlock_types::attributes::Attributes;
+use rowlock_types::money::season_records::DateSeason;
 use rowlock_types::purchases::PendingChange;
 use rowlock_types::terms::KeptPlaces;
 use rowlock_types::{
@@ -37,6 +38,7 @@ use super::requests::Requests;
 use super::retention::Retention;
 use super::revenue::Revenue;
 use super::risk::Risk;
+use super::seasons::Subscriptions;
 use super::terms::Terms;
 use super::terms::days::day_count;
 use super::waiting_room::WaitingRoom;
@@ -83,7 +85,8 @@ pub struct Event {
     pub(crate) loading: Option<Box<StoredSeats>>,
     /// Contact details of buyers who don't own their booking.
     pub buyers: Buyers,
-    /// Descriptive data, which no rule reads. It stays in memory while the event is cold, like `spec`.
+    /// Descriptive data. Rules read only the keys that `rowlock_types::attributes` declares. It stays in memory while the
+    /// event is cold, like `spec`.
     pub attributes: Attributes,
     pub(crate) booking_attributes: BookingAttributes,
     /// Links and codes that are no longer valid, by booking number.
@@ -96,6 +99,10 @@ pub struct Event {
     pub(crate) pending_changes: BTreeMap<u32, PendingChange>,
     /// Open reservations of places, and those that ended recently. Each change of several dates has one for each booking.
     pub(crate) reservations: Vec<Reserved>,
+    /// The seasons that have this date, at most `SEASONS_PER_DATE_MAX`. A cold event keeps them.
+    pub seasons: Vec<DateSeason>,
+    /// The terms of subscribers, at most one for each lead of a season ticket.
+    pub(crate) subscriptions: Subscriptions,
     /// Fraud thresholds, and risk notes on orders.
     pub risk: Risk,
     /// Remembered refusals, oldest first; `refusals_from` is the number of the first.
@@ -174,6 +181,8 @@ impl Event {
             access: BTreeMap::new(),
             version_floor: VersionFloor::default(),
             reservations: Vec::new(),
+            seasons: Vec::new(),
+            subscriptions: Subscriptions::default(),
             risk: Risk::default(),
             refusals: VecDeque::new(),
             refusals_from: 0,

@@ -29,6 +29,7 @@ pub(crate) mod reschedule;
 pub mod retention;
 pub(crate) mod revenue;
 pub(crate) mod risk;
+pub(crate) mod seasons;
 pub(crate) mod seat_maps;
 pub mod terms;
 pub(crate) mod venues;

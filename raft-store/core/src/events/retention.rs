@@ -253,6 +253,7 @@ impl Context<'_> {
 
         self.put_buyer(seq, None);
         self.drop_booking_attributes(seq);
+        self.drop_subscription(seq);
         self.put_address_note(seq, None);
         self.drop_access(seq);
         if self.event.risk.notes.remove(&seq).is_some() {

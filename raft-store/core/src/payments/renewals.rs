@@ -31,7 +31,7 @@ use crate::events::deadlines::Deadline;
 use crate::events::keys::KeyOwner;
 use crate::request::{check_seller, require};
 use crate::sales::cart::{Buyer, Choice};
-use crate::sales::hold::{price_by_category, price_each_place};
+use crate::sales::hold::{next_booking_id, price_by_category, price_each_place};
 use crate::sales::terms::ticket_type::places_with_types;
 use crate::seats::booking::{Booking, Place, Places};
 use crate::seats::priced_seats::PricedSeats;
@@ -100,9 +100,14 @@ impl Context<'_> {
     pub(super) fn take_over_places(
         &mut self,
         predecessor: u32,
-        (user, under): (UserId, BookingTerms),
+        (successor, under): (&Command, BookingTerms),
         cart: &Cart,
     ) -> Result<Choice, Refusal> {
+        // There is no rollback, so a successor that can't get a number must be refused before the release.
+        let user = successor.principal;
+        let has_number = next_booking_id(self, user, successor.key).is_some();
+        require(has_number, ErrorCode::BookingLimitReached)?;
+
         let count = self.event.booking(predecessor).map_or(0, Booking::place_count);
         let own = Vec::from_iter(0..count);
 

@@ -10,6 +10,8 @@
 //! - A lead is paid only with exactly its parts, and a part only with its lead.
 //! - Such a hold takes no promotion, and keeps its places. Its buyer can't return them.
 //! - Until it is paid, its places can get other ticket types, each with a price that the seller names.
+//! - From version 5 on, each new lead has a subscription, unless it is a renewal whose terms are in attributes.
+//! - No hold begins for a season that its date has closed.
 //! - A card admits only once its booking is sold, and stands for the first code of its place, until
 //!   `events/purchases/cards.rs` records it.
 //!
@@ -26,6 +28,7 @@ use rowlock_proto::ids::{BookingId, UserId};
 use rowlock_proto::shard::hash64;
 use rowlock_types::imports::BarcodeHash;
 use rowlock_types::money::combined::CombinedOrder;
+use rowlock_types::money::season_records::Subscription;
 use rowlock_types::money::seasons::{
     RENEWAL_MS_MAX, SeasonHold, SeasonOptions, TypedPrice, check_cards, check_typed_prices,
 };
@@ -64,12 +67,13 @@ pub(super) fn type_names(types: &[TypedPrice]) -> Vec<String> {
 }
 
 impl Context<'_> {
-    /// A repeat is answered with the booking as it is now, whatever prices and expiry it asks for.
+    /// A repeat is answered with the booking as it is now, whatever prices, expiry and subscription it asks for.
     pub(crate) fn hold_for_season(
         &mut self,
         command: &Command,
         hold: &SeasonHold,
         options: &SeasonOptions,
+        subscription: Option<&Subscription>,
     ) -> Answer {
         check_seller(command.principal)?;
         let (date, mut cart) = (&hold.date, hold.date.cart());
@@ -91,12 +95,13 @@ impl Context<'_> {
         if hold.prices.len() != self.event.spec.prices.len() {
             return price_count_mismatch(self.event.spec.prices.len(), hold.prices.len());
         }
+        self.event.check_season_open(&date.season)?;
         let under = self.season_terms(hold)?;
         self.serve_waitlist_first()?;
         let buyer = Buyer::Subscriber { user: hold.user, under, is_renewal: date.renewal };
         cart.types = type_names(&options.types);
         let chosen = match self.predecessor_of(hold.user, date) {
-            Some(predecessor) => self.take_over_places(predecessor, (hold.user, under), &cart),
+            Some(predecessor) => self.take_over_places(predecessor, (&own, under), &cart),
             None => self.choose_with_shared_seats(buyer, &cart, under, &options.shared_channels),
         };
         let Choice { seats, areas, types, .. } = match chosen {
@@ -109,6 +114,13 @@ impl Context<'_> {
         let seq = id.locator().seq();
         self.change_money(seq, |money| money.links.season = Some(Box::new(date.clone())));
         self.put_buyer(seq, hold.buyer.as_ref());
+
+        // A renewal that brings no subscription comes from a server that has not seen version 5 yet. That server has
+        // stored the terms in attributes, which an empty record would hide.
+        let has_known_terms = subscription.is_some() || !date.renewal;
+        if date.lead.is_none() && has_known_terms && self.outbox.rules().new_lead_has_subscription() {
+            self.store_subscription(seq, subscription.cloned().unwrap_or_default());
+        }
         self.booking_answer(id)
     }
 

@@ -237,6 +237,7 @@ mod tests {
             RecordKey::Retention(no),
             RecordKey::EventAttributes(no),
             RecordKey::PendingChanges(no),
+            RecordKey::DateSeasons(no),
         ]
         .map(|key| key.to_bytes().first().copied());
         let body = EVENT_TAGS.iter().copied().filter(|tag| !apart.contains(&Some(*tag)));

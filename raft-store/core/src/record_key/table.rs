@@ -155,6 +155,12 @@ macro_rules! record_table {
                 save: state.attributes.stored(&(kind, id)).map(codec::AttributesRecord::encode),
                 load: state.attributes.load((kind, id), Some(codec::AttributesRecord::decode(bytes)?)),
             }
+            /// A season, by the ID of the holder of its attributes.
+            130 Season(id: u128): OnDemand, Owner::Slot(Slot::of(&id.to_be_bytes())) {
+                keys: state.seasons.all().map(|(&id, _)| RecordKey::Season(id)),
+                save: state.seasons.stored(&id).map(encode_value),
+                load: state.seasons.load(id, Some(decode(bytes)?)),
+            }
             /// The latest restores that lost nothing.
             70 LosslessRestores: Always, Owner::Shard {
                 keys: [RecordKey::LosslessRestores],
@@ -337,6 +343,18 @@ macro_rules! record_table {
                 save: encode_list(&event.reservations),
                 load: event.reservations = decode(bytes)?,
                 evict: reservations, event.reservations.len() * 3 * ENTRY_BYTES,
+            }
+            /// The seasons that have this date.
+            131 DateSeasons: Summary {
+                save: encode_list(&event.seasons),
+                load: event.seasons = decode(bytes)?,
+            }
+            /// Subscriptions of some of 64 bookings, by booking number.
+            132 Subscriptions(block: u32): Body {
+                blocks: event.subscriptions.blocks(),
+                save: encode_list(event.subscriptions.of_block(block)),
+                load: event.subscriptions.load(decode_numbered(bytes)?),
+                evict: subscriptions, event.subscriptions.bytes(),
             }
             /// A pending cancellation.
             38 GracePeriod: Retained {

@@ -11,6 +11,7 @@ use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, BookingLocator, RequestKey, UserId};
 use rowlock_proto::shard::{hash64, mix64};
+use rowlock_types::money::season_records::SeasonCommand;
 use rowlock_types::money::seasons::TypedPrice;
 use rowlock_types::{
     Answer, AreaLine, BookingTerms, ChangeKind, Command, CommandKind, Refusal, Reply, check_seats,
@@ -91,12 +92,14 @@ impl Context<'_> {
         let area_counts: Vec<(u16, u32)> =
             areas.iter().map(|line| (line.area, line.count)).collect();
         let (seats, areas) = if let CommandKind::HoldForSeason { hold, .. }
-        | CommandKind::HoldForSeasonWith { hold, .. } = &command.kind
+        | CommandKind::HoldForSeasonWith { hold, .. }
+        | CommandKind::Season(SeasonCommand::Hold { hold, .. }) = &command.kind
         {
             if hold.until_ms != 0 {
                 expires_ms = hold.until_ms;
             }
-            if let CommandKind::HoldForSeasonWith { options, .. } = &command.kind
+            if let CommandKind::HoldForSeasonWith { options, .. }
+            | CommandKind::Season(SeasonCommand::Hold { options, .. }) = &command.kind
                 && !options.types.is_empty()
             {
                 price_each_place(seats, areas, &options.types)

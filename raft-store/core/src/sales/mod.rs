@@ -13,6 +13,7 @@ mod plan_change;
 mod purchase_changes;
 mod reservations;
 pub mod risk;
+mod season_records;
 pub mod terms;
 pub mod waiting_room;
 pub mod waitlist;

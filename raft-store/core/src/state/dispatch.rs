@@ -10,6 +10,7 @@ use rowlock_proto::shard::hash64;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_types::doors::DoorCommand;
 use rowlock_types::money::combined::OrderShare;
+use rowlock_types::money::season_records::SeasonCommand;
 use rowlock_types::money::seasons::SeasonOptions;
 use rowlock_types::purchases::PurchaseCommand;
 use rowlock_types::risk::RiskCommand;
@@ -37,11 +38,13 @@ impl State {
                 self.event_context(found)?.hold_with_code(command, cart, "")
             }
             CommandKind::HoldForSeason { hold, .. } => {
-                self.event_context(found)?.hold_for_season(command, hold, &SeasonOptions::default())
+                let options = SeasonOptions::default();
+                self.event_context(found)?.hold_for_season(command, hold, &options, None)
             }
             CommandKind::HoldForSeasonWith { hold, options, .. } => {
-                self.event_context(found)?.hold_for_season(command, hold, options)
+                self.event_context(found)?.hold_for_season(command, hold, options, None)
             }
+            CommandKind::Season(season) => self.dispatch_season(found, command, season),
             CommandKind::SetSeasonTypes { booking, types } => {
                 self.booking_context(found)?.set_season_types(principal, *booking, types)
             }
@@ -328,21 +331,30 @@ impl State {
             TermsCommand::Reprice { prices, .. } => self
                 .event_context(found)?
                 .change_terms_once(command, |context| context.reprice(prices)),
-            TermsCommand::PutChannel { channel, .. } => self
-                .event_context(found)?
-                .change_terms_once(command, |context| context.put_channel(channel)),
+            TermsCommand::PutChannel { channel, .. } => {
+                self.event_context(found)?.change_terms_once(command, |context| {
+                    context.check_ordinary_channel(&channel.name)?;
+                    context.put_channel(channel)
+                })
+            }
             TermsCommand::KeepSeats { channel, seats, .. } => self
                 .event_context(found)?
                 .change_terms_once(command, |context| context.allocate_seats(channel, seats)),
             TermsCommand::FreeSeats { seats, .. } => self
                 .event_context(found)?
                 .change_terms_once(command, |context| context.free_seats(seats)),
-            TermsCommand::ReleaseChannel { channel, .. } => self
-                .event_context(found)?
-                .change_terms_once(command, |context| context.release_channel(channel)),
-            TermsCommand::AddCodes { channel, uses_max, codes, .. } => self
-                .event_context(found)?
-                .change_terms_once(command, |context| context.add_codes(channel, *uses_max, codes)),
+            TermsCommand::ReleaseChannel { channel, .. } => {
+                self.event_context(found)?.change_terms_once(command, |context| {
+                    context.check_ordinary_channel(channel)?;
+                    context.release_channel(channel)
+                })
+            }
+            TermsCommand::AddCodes { channel, uses_max, codes, .. } => {
+                self.event_context(found)?.change_terms_once(command, |context| {
+                    context.check_ordinary_channel(channel)?;
+                    context.add_codes(channel, *uses_max, codes)
+                })
+            }
             TermsCommand::RevokeCodes { codes, .. } => self
                 .event_context(found)?
                 .change_terms_once(command, |context| context.revoke_codes(codes)),
@@ -505,6 +517,32 @@ impl State {
                 context.finish_change(*booking, *epoch)
             }
             PurchaseCommand::CarryCards { booking, cards } => context.carry_cards(*booking, cards),
+        }
+    }
+
+    fn dispatch_season(
+        &mut self,
+        found: Option<Handle>,
+        command: &Command,
+        season: &SeasonCommand,
+    ) -> Answer {
+        check_seller(command.principal)?;
+        match season {
+            SeasonCommand::Put { season, seen, new } => {
+                self.put_season(*season, seen.as_deref(), new.as_deref())
+            }
+            SeasonCommand::PutDate { season, channel, .. } => self
+                .event_context(found)?
+                .change_terms_once(command, |context| context.put_date_season(season, *channel)),
+            SeasonCommand::RemoveDate { season, .. } => self
+                .event_context(found)?
+                .apply_once(command, |context| Ok(context.remove_date_season(season))),
+            SeasonCommand::Hold { hold, options, subscription, .. } => self
+                .event_context(found)?
+                .hold_for_season(command, hold, options, Some(&**subscription)),
+            SeasonCommand::PutSubscription { booking, seen, new } => {
+                self.booking_context(found)?.put_subscription(*booking, seen.as_deref(), new)
+            }
         }
     }
 

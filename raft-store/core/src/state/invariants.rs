@@ -254,6 +254,7 @@ pub(crate) fn audit_event(event: &Event) -> Vec<String> {
     payments::imports::audit(event, &mut found);
     buyers::audit(event, &mut found);
     crate::events::purchases::audit(event, &mut found);
+    crate::events::seasons::audit(event, &mut found);
     risk::audit(event, &mut found);
     audit_waitlist(event, &mut found);
     audit_terms(event, &mut found);

@@ -15,6 +15,7 @@ pub(crate) mod query;
 mod request_keys;
 pub(crate) mod requests;
 pub mod rows;
+mod seasons;
 pub(crate) mod stored;
 pub(crate) mod sweeps;
 
@@ -25,6 +26,7 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingLocator, EVENTS_PER_SLOT_MAX, EventId, RequestKey, SeatMapHash};
 use rowlock_proto::version::ClusterVersion;
 use rowlock_types::attributes::Attributes;
+use rowlock_types::money::season_records::SeasonFacts;
 use rowlock_types::{Answer, Applied, Change, Command, EventSpec, Reply, Subject};
 
 use self::events::{Events, Handle};
@@ -62,6 +64,8 @@ pub struct State {
     journal: requests::Journal,
     /// Attributes of the holders that belong to no event, by their kind and ID: see `attributes.rs`. None is empty.
     attributes: Cached<(u8, u128), Attributes>,
+    /// Records of seasons, by the ID of the holder of their attributes: see `seasons.rs`.
+    seasons: Cached<u128, SeasonFacts>,
     directory: Directory,
     consumers: Consumers,
     consumer_requests: VecDeque<u64>,

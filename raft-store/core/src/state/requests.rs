@@ -26,6 +26,7 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey};
 use rowlock_proto::shard::{Slot, hash64};
 use rowlock_types::attributes::Holder;
+use rowlock_types::money::season_records::SeasonCommand;
 use rowlock_types::requests::{RequestId, RequestProgress, StepOrigin};
 use rowlock_types::waiting_room::QueueReply;
 use rowlock_types::{Answer, Command, CommandKind, MoneyCommand, Refusal, Reply, Subject};
@@ -238,7 +239,11 @@ impl State {
 
         let earlier =
             entry.and_then(|entry| entry.steps.iter().find(|recorded| step.repeats(&recorded.0)));
-        let is_claim = matches!(kind, CommandKind::SetAttributes { holder: Holder::Name(_), .. });
+        let is_claim = matches!(
+            kind,
+            CommandKind::SetAttributes { holder: Holder::Name(_), .. }
+                | CommandKind::Season(SeasonCommand::Put { .. })
+        );
         if let Some((earlier, replay)) = earlier.copied()
             && (earlier.key == key || origin.is_replay || !is_claim)
             && (earlier.key == key || !matches!(replay, Replay::ByRule))
@@ -312,6 +317,8 @@ fn target(kind: &CommandKind) -> u64 {
         u64::from(*place)
     } else if let CommandKind::SetAttributes { holder, .. } = kind {
         hash64(&encode_value(holder))
+    } else if let CommandKind::Season(SeasonCommand::Put { season, .. }) = kind {
+        hash64(&season.to_be_bytes())
     } else {
         0
     };

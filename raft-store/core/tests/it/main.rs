@@ -17,6 +17,7 @@
 //! - `rows`: users on disk, behind a bounded cache
 //! - `waiting_room`: admission, and the draw recomputed from the feed alone
 //! - `waitlist`: large waitlists of a sold-out event
+//! - `season_records`: seasons, subscriptions, and the query of a season's bookings
 //! - `terms`: the largest terms that an event may have
 //! - `user_bookings`: a user's bookings over the events in memory
 //! - `recorded`: recorded logs, and the state that they lead to
@@ -41,6 +42,7 @@ mod restored_codes;
 mod risk;
 mod rows;
 mod script;
+mod season_records;
 mod seasons;
 mod terms;
 mod user_bookings;

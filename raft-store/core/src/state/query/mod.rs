@@ -4,6 +4,7 @@ pub(crate) mod bookings;
 pub(crate) mod directory;
 pub(crate) mod imports;
 mod purchases;
+pub(crate) mod seasons;
 pub(crate) mod terms;
 pub(crate) mod unfinished_money;
 pub(crate) mod waiting_room;

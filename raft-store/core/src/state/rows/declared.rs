@@ -70,6 +70,7 @@ impl State {
             Wanted::RequestKey(subject) => self.request_keys.declare(subject),
             Wanted::Journal(id) => self.journal.entries.declare(id),
             Wanted::Attributes(kind, id) => self.attributes.declare((kind, id)),
+            Wanted::Season(id) => self.seasons.declare(id),
             Wanted::SeatMap(map) => self.venues.maps.declare(map),
             Wanted::MapPart(map, part) => {
                 self.venues.maps.declare(map);

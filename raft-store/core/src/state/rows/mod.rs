@@ -82,6 +82,7 @@ caches![
     request_keys,
     journal.entries,
     attributes,
+    seasons,
     venues.maps,
     venues.parts,
     event_numbers,
@@ -159,6 +160,7 @@ impl State {
             Wanted::RequestKey(subject) => self.request_keys.knows(&subject),
             Wanted::Journal(id) => self.journal.entries.knows(&id),
             Wanted::Attributes(kind, id) => self.attributes.knows(&(kind, id)),
+            Wanted::Season(id) => self.seasons.knows(&id),
             Wanted::SeatMap(map) => self.venues.maps.knows(&map),
             Wanted::MapPart(map, part) => match self.venues.maps.peek(&map) {
                 Some(StoredMap::Sealed(_)) => self.venues.parts.knows(&(map, part)),

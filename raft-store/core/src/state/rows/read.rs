@@ -2,6 +2,7 @@
 
 use rowlock_proto::ids::{BookingId, EventId, OrganisationId, RequestKey, SeatMapHash, UserId};
 use rowlock_types::attributes::Attributes;
+use rowlock_types::money::season_records::SeasonFacts;
 use rowlock_types::requests::RequestId;
 use rowlock_types::rows::EmailHash;
 
@@ -46,6 +47,7 @@ enum Value {
     RequestKey(u128, Option<RequestKey>),
     Journal(RequestId, Option<requests::Entry>),
     Attributes((u8, u128), Option<Attributes>),
+    Season(u128, Option<SeasonFacts>),
     SeatMap(SeatMapHash, Option<StoredMap>),
     MapPart((SeatMapHash, u32), Option<Part>),
     EventNumber(EventId, Option<u32>),
@@ -93,6 +95,9 @@ impl Missing {
                 let key = RecordKey::Attributes(kind, id);
                 Value::Attributes((kind, id), read_record(rows, key, AttributesRecord::decode)?)
             }
+            Wanted::Season(id) => {
+                Value::Season(id, read_record(rows, RecordKey::Season(id), crate::codec::decode)?)
+            }
             Wanted::SeatMap(map) => Value::SeatMap(map, read_map(rows, map)?),
             Wanted::MapPart(map, part) => {
                 let record =
@@ -128,6 +133,7 @@ impl State {
             Value::RequestKey(subject, key) => self.request_keys.load(subject, key),
             Value::Journal(id, entry) => self.journal.entries.load(id, entry),
             Value::Attributes(holder, attributes) => self.attributes.load(holder, attributes),
+            Value::Season(id, facts) => self.seasons.load(id, facts),
             Value::SeatMap(hash, map) => self.venues.maps.load(hash, map),
             Value::MapPart(part, content) => self.venues.parts.load(part, content),
             Value::EventNumber(id, no) => self.event_numbers.load(id, no),

@@ -9,6 +9,10 @@ use rowlock_types::doors::{DoorCommand, Scan};
 use rowlock_types::email_queue::{EmailCommand, QueuedEmail};
 use rowlock_types::lifecycle::DayMove;
 use rowlock_types::money::combined::{OrderPayment, OrderShare};
+use rowlock_types::money::season_records::{
+    ConcessionPrice, DateSeason, OwnPrices, SeasonChannel, SeasonCommand, SeasonFacts,
+    SubscribedPlaces, Subscription, Substitute,
+};
 use rowlock_types::money::seasons::{
     SeasonAmendment, SeasonDate, SeasonHold, SeasonOptions, TypedPrice,
 };
@@ -176,6 +180,7 @@ fn kinds(f: Fill) -> Named<CommandKind> {
         Organisation(command) for command in organisation(f),
         Risk(command) for command in risk(f),
         Purchase(command) for command in purchase(f),
+        Season(command) for command in season(f),
     }
 }
 
@@ -369,6 +374,61 @@ fn season_hold(f: Fill) -> Box<SeasonHold> {
     Box::new(hold)
 }
 
+/// Its fields have the 14 numbers from `n` on.
+pub(super) fn season_facts(f: Fill, n: u8) -> Box<SeasonFacts> {
+    Box::new(SeasonFacts {
+        name: f.at(n),
+        dates: f.at(n + 1),
+        prices: f.at(n + 2),
+        concessions: f.list([ConcessionPrice { name: f.at(n + 3), prices: f.at(n + 4) }]),
+        common_seats: f.at(n + 5),
+        common_areas: f.at(n + 6),
+        opens_ms: f.at(n + 7),
+        kept_until_ms: f.at(n + 8),
+        is_paused: f.at(n + 9),
+        is_being_deleted: false,
+        renewal_date: f.at(n + 11),
+        renew_until_ms: f.at(n + 12),
+        request: f.at(n + 13),
+    })
+}
+
+/// Its fields have the 13 numbers from `n` on.
+pub(super) fn subscription(f: Fill, n: u8) -> Box<Subscription> {
+    let concession = ConcessionPrice { name: f.at(n + 2), prices: f.at(n + 3) };
+    let substitute = Substitute { date: f.at(n + 4), own_seat: f.at(n + 5), seat: f.at(n + 6) };
+    let places = SubscribedPlaces {
+        date: f.at(n + 9),
+        seats: f.at(n + 10),
+        areas: f.at(n + 11),
+        types: f.at(n + 12),
+    };
+    Box::new(Subscription {
+        reference: f.at(n),
+        own_prices: f.some(OwnPrices { full: f.at(n + 1), concessions: f.list([concession]) }),
+        substitutes: f.list([substitute]),
+        is_declined: f.at(n + 7),
+        is_withdrawn: false,
+        next_date: f.at(n + 8),
+        places: f.some(places),
+    })
+}
+
+fn season(f: Fill) -> Named<SeasonCommand> {
+    let of_date =
+        DateSeason { season: f.at(2), channel: f.at(3), concessions: f.at(4), is_closed: f.at(5) };
+    let channels = variants! { SeasonChannel:
+        "unchanged" => Unchanged, "keep" => KeepUntil { closes_ms: f.at(6) }, "release" => Release,
+    };
+    variants! { SeasonCommand:
+        Put { season: f.at(1), seen: f.some(season_facts(f, 10)), new: f.some(season_facts(f, 30)) },
+        PutDate { event: f.at(1), season: Box::new(of_date.clone()), channel } for channel in channels,
+        RemoveDate { event: f.at(1), season: f.at(2) },
+        Hold { event: f.at(1), hold: season_hold(f), options: season_options(f), subscription: subscription(f, 30) },
+        PutSubscription { booking: f.at(1), seen: f.some(subscription(f, 10)), new: subscription(f, 30) },
+    }
+}
+
 fn money(f: Fill) -> Named<MoneyCommand> {
     let sale = |tender| {
         Box::new(DirectSale { tender, amount: f.at(10), reference: f.at(11), reason: f.at(12) })
@@ -464,6 +524,7 @@ fn operations(f: Fill) -> Named<OperationCommand> {
         is_finished: f.at(8),
         is_refused: false,
         state: f.at(9),
+        frees_subject: f.at(21),
     };
     let id = rowlock_proto::OperationId::from_bytes(f.at(10));
     let operation = Operation {

@@ -13,4 +13,5 @@ pub(super) mod refund_reports;
 pub(super) mod renewals;
 mod reservations;
 pub(super) mod returns;
+mod season_records;
 pub(super) mod seasons;

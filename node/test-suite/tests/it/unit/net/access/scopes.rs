@@ -62,6 +62,10 @@ fn backup_scope_allows_two_queries_and_no_command() {
 
     let refused = [
         query(v1::query::Kind::GetUser(Default::default())),
+        query(v1::query::Kind::GetAttributes(v1::GetAttributes {
+            holder: None,
+            season_records: true,
+        })),
         command(v1::command::Kind::HoldSeats(Default::default())),
         command(v1::command::Kind::SetAttributes(Default::default())),
         v1::Call::default(),
