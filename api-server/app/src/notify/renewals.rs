@@ -12,17 +12,17 @@ use rowlock_client::types::{BookingId, BookingState, Event, EventId, EventState}
 use super::notice::{Queued, Written, attributes_of, read_order, read_printer, write_offer};
 use super::templates::{lapse_email, too_few_dates_email};
 pub(crate) use super::trigger::News;
-use crate::access::booking_pages::read_orders;
 use crate::access::sold_by;
 use crate::app::App;
 use crate::brand::language::order_language;
 use crate::delivery::email_budget::seller_of;
 use crate::delivery::email_queue::{Job, Priority};
-use crate::seasons::holds::{is_open_renewal, places};
-use crate::seasons::renewal_terms::Exceptions;
+use crate::seasons::holds::{Unpaid, is_open_renewal, places, unpaid_page};
+use crate::seasons::records::subscription;
+use crate::seasons::renewal_terms::own_concession;
 use crate::seasons::{Season, concessions};
 
-/// Bookings that one attempt of a mailing reads. Other entries of the queue wait meanwhile.
+/// Renewals that one attempt of a mailing reads. Other entries of the queue wait meanwhile.
 const PAGE_BOOKINGS: u32 = 32;
 
 /// True for the lead of a renewal of this season, in any state.
@@ -65,8 +65,9 @@ pub(super) async fn queue_page(
     news: News,
     after: u32,
 ) -> Result<Option<u32>, Problem> {
-    let (mut leads, next) = read_orders(app, event, after, PAGE_BOOKINGS).await?;
-    leads.retain(|lead| is_lead_in(lead, season) && is_open_renewal(lead));
+    let (mut leads, next) = 
+        unpaid_page(app, (season, event), Unpaid::Leads, (after, PAGE_BOOKINGS)).await?;
+    leads.retain(is_open_renewal);
 
     for lead in &leads {
         queue(app, lead, news).await?;
@@ -86,11 +87,11 @@ async fn pays_price_of(
         return Ok(false);
     };
     let layout = app.layout_of(event).await?;
-    let own_prices = Box::pin(Exceptions::read(app, &season, lead.user)).await?.prices;
+    let own_prices = subscription::read(app, &season, lead).await?.own_prices;
     let of_full_price = if own_prices.is_some() { 0 } else { categories };
 
     let changed_for = |name: &str| {
-        if own_prices.as_ref().is_some_and(|own| own.of_concession(name).is_some()) {
+        if own_prices.as_ref().is_some_and(|own| own_concession(own, name).is_some()) {
             return 0;
         }
         let position = season.concessions.iter().position(|it| it.name == name);

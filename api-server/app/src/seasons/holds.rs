@@ -15,15 +15,14 @@ use api_domain::places::{PlaceKind, places as booked_places};
 use api_domain::purchase::Purchase;
 use futures_util::future::{join_all, try_join_all};
 use rowlock_client::imports::{BarcodeHash, barcode_hash};
-use rowlock_client::seasons::{SeasonDate, SeasonHold, SeasonOptions};
+use rowlock_client::seasons::{SeasonDate, SeasonHold, SeasonHoldFilter, SeasonOptions};
 use rowlock_client::types::{
     Booking, BookingId, BookingState, Event, EventId, EventState, RequestKey,
 };
 use rowlock_client::{Answered, CLUSTER, Error, Position, Principal};
-use rowlock_facts::attributes::keys;
-use rowlock_facts::attributes::names::{RenewalRecord, SeasonRecord};
 use rowlock_proto::ErrorCode;
 
+use super::records::subscription;
 pub use super::release::release;
 use super::renewal_terms::RenewalTerms;
 use super::stock::{Plans, shared_channels};
@@ -45,10 +44,38 @@ pub fn may_be_of_season(booking: &Booking) -> bool {
     !booking.extras.channel.is_empty() && booking.extras.money.is_some()
 }
 
+/// True for the lead of a renewal, in any state.
+pub(crate) fn leads_renewal(order: &StoredOrder) -> bool {
+    order.ledger.season.as_ref().is_some_and(|it| it.renewal && it.lead.is_none())
+}
+
 /// True for the lead of a renewal that waits for its payment.
 pub(crate) fn is_open_renewal(order: &StoredOrder) -> bool {
-    order.state == BookingState::Held
-        && order.ledger.season.as_ref().is_some_and(|it| it.renewal && it.lead.is_none())
+    order.state == BookingState::Held && leads_renewal(order)
+}
+
+/// The bookings that [`unpaid_page`] returns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Unpaid {
+    Leads,
+    LeadsAndParts,
+}
+
+/// Returns one page of a season's renewals that are held or in payment on a date, and the start of the next page.
+pub(crate) async fn unpaid_page(
+    app: &App,
+    (season, date): (&str, EventId),
+    selected: Unpaid,
+    (after, limit): (u32, u32),
+) -> Result<(Vec<StoredOrder>, Option<u32>), Error> {
+    let filter = SeasonHoldFilter {
+        season: season.to_owned(),
+        only_leads: selected == Unpaid::Leads,
+        only_open_renewals: true,
+        persons: Vec::new(),
+    };
+    let (found, next) = app.inventory.season_holds(date, &filter, after, limit).await?.value;
+    Ok((found.into_iter().map(|it| it.order).collect(), next))
 }
 
 /// True for the lead of an open renewal that names no further dates.
@@ -274,6 +301,22 @@ fn part_hold(
     (hold, Request::of_season(&season.id, format!("{} {}", lead.id, event.id)).key())
 }
 
+/// Returns the options of a hold whose places have these concessions.
+pub(super) async fn options_of(
+    app: &App,
+    (season, date): (&Season, &Event),
+    hold: &SeasonHold,
+    types: &[String],
+) -> Result<SeasonOptions, Error> {
+    let mut options = SeasonOptions::default();
+    options.shared_channels = shared_channels(app, season, date).await?;
+    if types.iter().any(|name| !name.is_empty()) {
+        let layout = app.layout_of(date).await?;
+        options.types = concessions::priced(season, (date, &layout), &hold.date, types);
+    }
+    Ok(options)
+}
+
 /// Holds one date, with the concession of each place.
 pub(crate) async fn hold_date(
     app: &App,
@@ -282,13 +325,7 @@ pub(crate) async fn hold_date(
     principal: Principal,
     key: RequestKey,
 ) -> Result<Answered<StoredOrder>, Error> {
-    let mut options = SeasonOptions::default();
-    options.shared_channels = shared_channels(app, season, date).await?;
-    if types.iter().any(|name| !name.is_empty()) {
-        let layout = app.layout_of(date).await?;
-        options.types = concessions::priced(season, (date, &layout), &hold.date, types);
-    }
-
+    let options = options_of(app, (season, date), &hold, types).await?;
     if options == SeasonOptions::default() {
         app.inventory.hold_for_season(date.id, hold, principal, key).await
     } else {
@@ -571,12 +608,13 @@ pub(crate) async fn release_parts(
 }
 
 /// True if staff have ended a released renewal, or have deleted its season.
-pub async fn was_withdrawn(app: &App, renewal: &Booking, season: &str) -> Result<bool, Error> {
-    let stored = app.fresh_attributes(RenewalRecord::of(renewal.user)).await?;
-    if stored.has(keys::renewal::WITHDRAWN) {
-        return Ok(true);
-    }
-    Ok(app.fresh_attributes(SeasonRecord::of(season)).await?.is_empty())
+pub async fn was_withdrawn(
+    app: &App,
+    renewal: &Booking,
+    record: &SeasonDate,
+) -> Result<bool, Problem> {
+    let Some(season) = Season::read_if_exists(app, &record.season).await? else { return Ok(true) };
+    Ok(subscription::of_renewal(app, &season, renewal, record.lead).await?.is_withdrawn)
 }
 
 /// Releases all dates of an unpaid season ticket. It is for work that is repeated until it has succeeded.

@@ -10,13 +10,11 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use rowlock_client::types::{BookingId, BookingState, OrganisationId};
 use rowlock_client::{CLUSTER, Error, Position, Refusal};
-use rowlock_facts::attributes::Patch;
-use rowlock_facts::attributes::keys::renewal::{DECLINED, WITHDRAWN};
-use rowlock_facts::attributes::names::RenewalRecord;
 use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 
 use super::holds::{self, SeasonTicket};
+use super::records::subscription;
 use super::renewal_moves;
 use crate::app::Call;
 use crate::operations::{self, Goal, Next, Origin, Run, Subject};
@@ -60,12 +58,8 @@ impl ReleaseSeasonTicket {
         // The lead goes first: once it is released, no payment can begin.
         app.inventory.release(lead.id, CLUSTER, request.step_key()).await?;
         if ticket.record.renewal {
-            let mut patch = Patch::default().set_flag(DECLINED, true);
-            if self.was_open && !self.is_by_link {
-                patch = patch.set_flag(WITHDRAWN, true);
-            }
-            let record = RenewalRecord::of(lead.user);
-            app.set_attributes(record, patch, CLUSTER, request.step_key()).await?;
+            let is_withdrawn = self.was_open && !self.is_by_link;
+            subscription::mark_declined(app, lead, is_withdrawn).await?;
         }
 
         let parts = Box::pin(holds::part_ids(app, &ticket)).await?;

@@ -19,13 +19,15 @@ use api_base::time;
 use api_domain::owner::StoredOrder;
 use futures_util::future::{BoxFuture, join_all};
 use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
-use rowlock_client::CLUSTER;
 use rowlock_client::reservations::{Reservation, WantedPlaces};
-use rowlock_client::types::{BookingId, BookingState, EventState, OrganisationId};
+use rowlock_client::types::{BookingId, BookingState, EventId, EventState, OrganisationId};
+use rowlock_client::{CLUSTER, Principal};
+use rowlock_facts::incomplete_renewals;
 use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 
 use super::holds::{self, HeldDate, SeasonTicket};
+use super::records::subscription;
 use super::renewal_terms::{Contents, Exceptions, RenewalTerms};
 use super::stock::Plans;
 use super::{CONCURRENT_RENEWALS_MAX, Season, deadline, unless_refused};
@@ -223,8 +225,9 @@ impl Amendment {
 
         match &self.contents {
             Some(NewContents { seen, wanted }) if seen.exceptions != wanted.exceptions => {
-                let key = run.request.for_part("exceptions").key();
-                wanted.exceptions.write(&run.app, season, lead.user, key).await?;
+                let origin = (Principal::seller(run.by), run.request.for_part("exceptions").key());
+                let store = |stored: &mut _| wanted.exceptions.store_in(stored);
+                subscription::update_once(&run.app, season, lead, origin, store).await?;
             }
             None if self.until_ms.is_none() => terms.check_plans()?,
             Some(_) | None => {}
@@ -322,6 +325,11 @@ impl Goal for Amendment {
         false
     }
 
+    /// Each attempt has its own key, and a whole season's new prices cause one amendment for each renewal.
+    fn answers_repeats(&self) -> bool {
+        false
+    }
+
     fn advance<'a>(
         &'a self,
         phase: &'a mut Phase,
@@ -354,6 +362,28 @@ pub(crate) async fn repair_all(
     Ok(outcomes.into_iter().filter(|is_whole| !is_whole).count())
 }
 
+impl App {
+    /// Holds a date for the open renewals that hold only their first one, so that the cluster protects their places there.
+    /// Call it before a change that takes places away. A renewal that can't get its places stops nothing.
+    pub(crate) fn hold_renewals_on(&self, date: EventId) -> BoxFuture<'_, Result<(), Problem>> {
+        let holding = async move {
+            if self.is_replay() {
+                return Ok(());
+            }
+
+            // The holds are no effect of the request, which may be a preview, or be refused.
+            let app = &self.for_attempt(None);
+            for (id, leads) in incomplete_renewals::of_date(&app.inventory, date).await? {
+                if let Some(season) = Season::read_if_exists(app, &id).await? {
+                    Box::pin(repair_all(app, &season, &leads)).await?;
+                }
+            }
+            Ok(())
+        };
+        holding.boxed()
+    }
+}
+
 /// Returns false if the repair was refused. A lead is amended last, so its other dates need not be read.
 async fn repair_if_needed(
     app: &App,
@@ -370,7 +400,7 @@ async fn repair_if_needed(
     if holds::is_incomplete(lead) {
         unless_refused(holds::list_under_address(app, lead).await)?;
     } else if meets_terms(Exceptions::default())
-        || meets_terms(Exceptions::read(app, season, lead.user).await?)
+        || meets_terms(subscription::read(app, season, lead).await?.into())
     {
         return Ok(true);
     }

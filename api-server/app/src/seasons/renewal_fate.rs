@@ -1,16 +1,17 @@
 //! Tells what has become of a renewal.
 //!
 //! The cancellation of a date releases its leads, just as a refusal does. So a released lead alone does not say whether
-//! its subscriber has declined: the other dates and the renewal's attributes do.
+//! its subscriber has declined: the other dates and its subscription do.
 
 use api_base::problem::Problem;
 use api_base::words::fold;
 use rowlock_client::Error;
 use rowlock_client::seasons::SeasonDate;
 use rowlock_client::types::{Booking, BookingId, BookingState};
-use rowlock_facts::attributes::keys::renewal as key;
+use rowlock_facts::attributes::keys::renewal::NOTIFIED;
 use rowlock_facts::attributes::names::RenewalRecord;
 
+use super::records::subscription;
 use super::{Season, SeasonStatus};
 use crate::access::find::optional;
 use crate::app::App;
@@ -78,7 +79,7 @@ impl Fate {
             return Ok(Self::Declined);
         }
 
-        // The parts are read first, since the attributes are written before the parts are released.
+        // The parts are read first, since the subscription is written before the parts are released.
         let parts = match has_lost_its_date {
             true => Box::pin(state_of_parts(app, season, &record.parts)).await?,
             false => Some(BookingState::Released),
@@ -99,14 +100,16 @@ impl Fate {
             None => Self::Unknown,
         };
 
-        let stored = app.fresh_attributes(RenewalRecord::of(lead.user)).await?;
-        let has_moved = stored.get(key::NEXT_DATE)?.is_some_and(|date| date != lead.event);
-        Ok(if has_lost_its_date && has_moved {
-            Self::Moved
-        } else if stored.get(key::NOTIFIED)?.is_some_and(|due_ms| due_ms >= lead.expires_ms) {
+        let subscription = subscription::of_renewal(app, season, lead, record.lead).await?;
+        if has_lost_its_date && subscription.next_date.is_some_and(|date| date != lead.event) {
+            return Ok(Self::Moved);
+        }
+
+        let notified_ms = app.fresh_attributes(RenewalRecord::of(lead.user)).await?.get(NOTIFIED)?;
+        Ok(if notified_ms.is_some_and(|due_ms| due_ms >= lead.expires_ms) {
             // A released renewal gets this news only if it was open until its season ended, or until its deadline.
             if season.status() == SeasonStatus::Ended { Self::TooFewDates } else { Self::Lapsed }
-        } else if stored.has(key::DECLINED) || stored.has(key::WITHDRAWN) {
+        } else if subscription.is_declined {
             Self::Declined
         } else {
             unmarked

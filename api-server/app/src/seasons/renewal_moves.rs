@@ -4,9 +4,8 @@ use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
 use rowlock_client::seasons::{SeasonDate, SeasonHold};
 use rowlock_client::types::{BookingState, RequestKey, UserId};
-use rowlock_facts::attributes::keys::renewal::NEXT_DATE;
-use rowlock_facts::attributes::names::RenewalRecord;
 
+use super::records::subscription;
 use super::{Season, holds};
 use crate::app::App;
 use crate::request::Request;
@@ -26,12 +25,15 @@ pub(crate) async fn successor(
         return Ok(None);
     };
 
+    let Some(season) = Box::pin(Season::cached(app, &record.season)).await? else {
+        return Ok(None);
+    };
+
     // A move records its date before it holds anything there.
-    let moved_to = app.fresh_attributes(RenewalRecord::of(old.user)).await?.get(NEXT_DATE)?;
+    let moved_to = subscription::read(app, &season, old).await?.next_date;
     if moved_to.is_none_or(|date| date == old.event) {
         return Ok(None);
     }
-    let Some(season) = Season::read_if_exists(app, &record.season).await? else { return Ok(None) };
 
     // The repeat of a hold only reads it, so it is no effect of the request.
     let app = &app.for_attempt(None);

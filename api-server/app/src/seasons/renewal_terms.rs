@@ -1,109 +1,95 @@
 //! The places, prices and deadline that each date of an unpaid renewal must have.
 //!
 //! They follow from stored facts alone: the lead has the places, concessions and deadline, the season has the prices, and
-//! the renewal's attributes have its substitutes and its own prices.
+//! the lead's subscription has the substitutes and the renewal's own prices.
 
 use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
 use api_domain::places::{PlaceKind, places};
 use rowlock_client::imports::BarcodeHash;
-use rowlock_client::seasons::{SeasonAmendment, TypedPrice};
-use rowlock_client::types::{BookingState, Event, EventId, RequestKey, UserId};
+use rowlock_client::seasons::{
+    ConcessionPrice, OwnPrices, SeasonAmendment, Subscription, Substitute, TypedPrice,
+};
+use rowlock_client::types::{BookingState, Event, EventId, RequestKey};
 use rowlock_client::{CLUSTER, Error};
-use rowlock_facts::attributes::Patch;
-use rowlock_facts::attributes::keys::renewal as key;
-use rowlock_facts::attributes::names::RenewalRecord;
-use rowlock_facts::attributes::values::Concession;
 use rowlock_proto::ErrorCode;
 use rowlock_proto::seat_map::flag;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use super::records::{subscription, typed_concessions};
 use super::stock::Plans;
 use super::{Season, concessions};
 use crate::app::App;
 
-#[derive(Deserialize, Serialize)]
-#[serde(remote = "EventId")]
-struct StoredEvent(u128);
-
-/// A seat that stands in for a subscriber's own on one date.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
-pub(crate) struct Substitute {
-    #[serde(with = "StoredEvent")]
-    pub(crate) date: EventId,
-    pub(crate) own_seat: u32,
-    pub(crate) seat: u32,
-}
-
-/// The prices of all dates, by category, that a renewal keeps when those of its season change.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
-pub(crate) struct OwnPrices {
-    full: Vec<u64>,
-    /// The season's concessions at the time when the renewal got its own price.
-    concessions: Vec<Concession>,
-}
-
-impl OwnPrices {
-    /// A correction of `earlier` own prices leaves their concessions as they are.
-    pub(crate) fn new(full: Vec<u64>, season: &Season, earlier: Option<&Self>) -> Self {
-        let mut concessions = season.concessions.clone();
-        for concession in &mut concessions {
-            if let Some(kept) = earlier.and_then(|it| it.of_concession(&concession.name)) {
-                concession.prices = kept.to_vec();
-            }
+/// Returns a renewal's own prices, with the season's concessions. A correction of `earlier` own prices leaves their
+/// concessions as they are.
+pub(crate) fn own_prices(full: Vec<u64>, season: &Season, earlier: Option<&OwnPrices>) -> OwnPrices {
+    let mut concessions = typed_concessions(&season.concessions);
+    for concession in &mut concessions {
+        if let Some(kept) = earlier.and_then(|own| own_concession(own, &concession.name)) {
+            concession.prices = kept.to_vec();
         }
-        Self { full, concessions }
     }
-
-    /// Returns `None` for a concession that the season has added since.
-    pub(crate) fn of_concession(&self, name: &str) -> Option<&[u64]> {
-        self.concessions.iter().find(|it| it.name == name).map(|it| it.prices.as_slice())
-    }
+    OwnPrices { full, concessions }
 }
 
-/// The exceptions that staff have made for one renewal.
+/// Returns `None` for a concession that the season has added since the renewal got its own prices.
+pub(crate) fn own_concession<'a>(own: &'a OwnPrices, name: &str) -> Option<&'a [u64]> {
+    own.concessions.iter().find(|it| it.name == name).map(|it| it.prices.as_slice())
+}
+
+/// The part of a subscription that staff can change while its renewal is open.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(from = "ExceptionsJson", into = "ExceptionsJson")]
 pub(crate) struct Exceptions {
     pub(crate) prices: Option<OwnPrices>,
     pub(crate) substitutes: Vec<Substitute>,
 }
 
-impl Exceptions {
-    pub(crate) async fn read(app: &App, season: &Season, guest: UserId) -> Result<Self, Error> {
-        let stored = app.fresh_attributes(RenewalRecord::of(guest)).await?;
-        let numbers = stored.get(key::SUBSTITUTES)?.unwrap_or_default();
-        let substitutes = numbers.chunks(3).filter_map(|numbers| {
-            let &[position, own_seat, seat] = numbers else { return None };
-            Some(Substitute { date: season.dates.get(position as usize)?.id, own_seat, seat })
-        });
+/// [`Exceptions`] in the goal of an operation. The cluster's types have no JSON form.
+#[derive(Deserialize, Serialize)]
+struct ExceptionsJson {
+    prices: Option<Vec<u64>>,
+    concessions: Vec<(String, Vec<u64>)>,
+    /// The date, the subscriber's own seat, and its substitute.
+    substitutes: Vec<(u128, u32, u32)>,
+}
 
-        let concessions = stored.get(key::CONCESSIONS)?.unwrap_or_default();
-        let prices = stored.get(key::PRICES)?.map(|full| OwnPrices { full, concessions });
-        Ok(Self { prices, substitutes: substitutes.collect() })
-    }
-
-    pub(crate) async fn write(
-        &self,
-        app: &App,
-        season: &Season,
-        guest: UserId,
-        request_key: RequestKey,
-    ) -> Result<(), Error> {
-        let mut numbers = Vec::new();
-        for (position, date) in (0..).zip(&season.dates) {
-            for substitute in self.substitutes.iter().filter(|it| it.date == date.id) {
-                numbers.extend([position, substitute.own_seat, substitute.seat]);
-            }
+impl From<Exceptions> for ExceptionsJson {
+    fn from(Exceptions { prices, substitutes }: Exceptions) -> Self {
+        let (prices, concessions) = prices.map(|own| (own.full, own.concessions)).unzip();
+        Self {
+            prices,
+            concessions: concessions.into_iter().flatten().map(|it| (it.name, it.prices)).collect(),
+            substitutes: substitutes.iter().map(|it| (it.date.0, it.own_seat, it.seat)).collect(),
         }
+    }
+}
 
-        let own = self.prices.as_ref();
-        let concessions = own.map(|it| it.concessions.clone()).filter(|it| !it.is_empty());
-        let patch = Patch::default()
-            .set_or_remove(key::PRICES, own.map(|it| it.full.clone()))
-            .set_or_remove(key::CONCESSIONS, concessions)
-            .set_or_remove(key::SUBSTITUTES, (!numbers.is_empty()).then_some(numbers));
-        app.set_attributes(RenewalRecord::of(guest), patch, CLUSTER, request_key).await
+impl From<ExceptionsJson> for Exceptions {
+    fn from(json: ExceptionsJson) -> Self {
+        let concession = |(name, prices)| ConcessionPrice { name, prices };
+        let concessions = json.concessions.into_iter().map(concession).collect();
+
+        let substitute = |(date, own_seat, seat)| Substitute { date: EventId(date), own_seat, seat };
+        Self {
+            prices: json.prices.map(|full| OwnPrices { full, concessions }),
+            substitutes: json.substitutes.into_iter().map(substitute).collect(),
+        }
+    }
+}
+
+impl From<Subscription> for Exceptions {
+    fn from(Subscription { own_prices, substitutes, .. }: Subscription) -> Self {
+        Self { prices: own_prices, substitutes }
+    }
+}
+
+impl Exceptions {
+    pub(crate) fn store_in(&self, subscription: &mut Subscription) {
+        subscription.own_prices.clone_from(&self.prices);
+        subscription.substitutes.clone_from(&self.substitutes);
     }
 
     /// Returns each of a subscriber's seats, or its substitute on this date.
@@ -151,13 +137,13 @@ impl RenewalTerms {
             return Ok(None);
         }
 
-        let exceptions = Exceptions::read(app, season, lead.user).await?;
+        let exceptions = subscription::read(app, season, lead).await?.into();
         let plans = Box::pin(Plans::read(app, season)).await?;
         Ok(Self::of(season, plans, exceptions, lead))
     }
 
     /// Returns the terms that one date of a renewal records, with these exceptions.
-    pub(super) fn of(
+    pub(crate) fn of(
         season: &Season,
         plans: Plans,
         exceptions: Exceptions,
@@ -210,7 +196,7 @@ impl RenewalTerms {
         if let Some(own) = &self.exceptions.prices {
             season.prices.clone_from(&own.full);
             for concession in &mut season.concessions {
-                if let Some(kept) = own.of_concession(&concession.name) {
+                if let Some(kept) = own_concession(own, &concession.name) {
                     concession.prices = kept.to_vec();
                 }
                 for (price, &full) in concession.prices.iter_mut().zip(&own.full) {

@@ -12,7 +12,7 @@ use rowlock_client::types::{Event, EventId};
 use super::Season;
 use super::hall_history::HallHistory;
 use super::holds::substitutes_of;
-use super::renewal_terms::Exceptions;
+use super::records::subscription;
 use super::stock::{is_common, is_same_place};
 use crate::app::App;
 
@@ -59,7 +59,7 @@ impl SameSeats {
             && is_renewal
             && seats.iter().any(is_gone)
         {
-            let agreed = Exceptions::read(app, season, named.user).await?.substitutes;
+            let agreed = subscription::read(app, season, named).await?.substitutes;
             let gone = agreed.iter().filter(|it| it.date == named.event && is_gone(&it.seat));
             substituted.extend(gone.map(|it| (it.own_seat, it.seat)));
         }

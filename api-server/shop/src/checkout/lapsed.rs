@@ -199,8 +199,8 @@ pub(crate) async fn render(
         _ if has_lost_its_date => t!("The first date of your renewal is cancelled"),
         _ if has_too_few_dates => t!("Your renewal has ended"),
         BookingState::Released if is_renewal && fate != Some(Fate::Lapsed) => {
-            let id = season.map_or("", |date| date.season.as_str());
-            if !was_withdrawn(app, booking, id).await? {
+            let record = season.ok_or_else(Problem::internal)?;
+            if !Box::pin(was_withdrawn(app, booking, record)).await? {
                 t!("You have declined this renewal")
             } else if season.is_some_and(|date| date.lead.is_none() && date.parts.is_empty()) {
                 // A lead without parts gets the mark whoever has ended it.

@@ -10,11 +10,13 @@ use rowlock_client::types::{EventId, ShardId, UserId};
 use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::renewal::SUBSTITUTES;
 use rowlock_facts::attributes::names::RenewalRecord;
+use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
 use super::interruptions::copy_of;
 use super::renewal_holders::texts_after_upkeep;
 use super::renewals::{hold_first_date, pay};
+use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, cash, until};
 use crate::shop::pages::Browser;
 use crate::support::seasons::{DAY_MS, Season, in_days, renewal_tokens, subscriber};
@@ -181,7 +183,7 @@ async fn cancellation_that_leaves_one_date_ends_the_renewals_and_frees_their_sea
 
 #[tokio::test]
 async fn offer_that_its_email_completes_has_the_own_seat_and_its_price() {
-    let server = &Server::new();
+    let server = &Server::of_cluster(&Cluster::at_version(ClusterVersion::V4), |_| {});
     let season = Season::open(server).await;
 
     // The balcony seat that the lead holds stands for the first seat on the floor.
@@ -200,10 +202,11 @@ async fn offer_that_its_email_completes_has_the_own_seat_and_its_price() {
 
 #[tokio::test]
 async fn renewal_that_was_declined_with_only_its_first_date_does_not_stop_the_season() {
-    let server = &Server::new();
+    let server = &Server::of_cluster(&Cluster::at_version(ClusterVersion::V4), |_| {});
     let season = Season::open(server).await;
     let lead = hold_first_date(&season).await;
     server.app.inventory.release(lead, CLUSTER, request_key()).await.unwrap();
+    server.cluster.finalize().await;
     run_upkeep(&season).await;
 
     season.cancel(0).await;

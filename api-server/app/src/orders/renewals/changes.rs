@@ -32,7 +32,7 @@ use crate::orders::season_sales;
 use crate::places::SEATS_MAX;
 use crate::seasons::holds::{self, SeasonTicket};
 use crate::seasons::renewal_amendment::{Amendment, Phase, not_open};
-use crate::seasons::renewal_terms::{OwnPrices, RenewalTerms};
+use crate::seasons::renewal_terms::{RenewalTerms, own_prices};
 use crate::seasons::stock::{Plans, seats_by_date};
 use crate::seasons::subscribers::SubscribedPlace;
 use crate::seasons::{Season, SeasonStatus, concessions, setup, unless_refused};
@@ -151,7 +151,7 @@ impl RenewalChange {
             if new.exceptions.substitutes.iter().any(|it| !new.seats.contains(&it.own_seat)) {
                 return Err(Problem::field("substitutes", "must stand for seats of this renewal"));
             }
-            check_substitutes(&new.seats, &new.exceptions)?;
+            check_substitutes(&new.seats, &new.exceptions.substitutes)?;
         }
         if self.places.is_some() || self.substitutes.is_some() {
             new.check_plans()?;
@@ -163,7 +163,7 @@ impl RenewalChange {
             } else {
                 let currency = &season.next().spec.currency;
                 let full = setup::stored_prices("prices", given, &plans.next, currency)?;
-                Some(OwnPrices::new(full, season, old.exceptions.prices.as_ref()))
+                Some(own_prices(full, season, old.exceptions.prices.as_ref()))
             };
         }
 
@@ -308,7 +308,8 @@ async fn plan(
     // Subscribers see their own changes as they make them.
     let differs = amendment.changes_contents() || new.until_ms != old.until_ms;
     let news = News::Changed { nonce: hash64(&request.key().to_bytes()) };
-    Ok(ChangeRenewal { amendment, news: (is_staff && differs).then_some(news) })
+    let news = (is_staff && differs).then_some(news);
+    Ok(ChangeRenewal { amendment, news, is_one_of_many: false })
 }
 
 /// An amendment, and the email that follows it.
@@ -316,6 +317,8 @@ async fn plan(
 pub(crate) struct ChangeRenewal {
     pub(super) amendment: Amendment,
     pub(super) news: Option<News>,
+    /// True if another operation makes this change to all renewals of a season, and answers the request.
+    pub(super) is_one_of_many: bool,
 }
 
 impl ChangeRenewal {
@@ -354,6 +357,10 @@ impl Goal for ChangeRenewal {
     /// A deadline can't wait for the upgrade, and needs no reservation.
     fn waits_for_upgrade(&self) -> bool {
         self.amendment.changes_contents()
+    }
+
+    fn answers_repeats(&self) -> bool {
+        !self.is_one_of_many
     }
 
     fn early_outcome(&self, phase: &Phase) -> Option<()> {

@@ -5,14 +5,13 @@ use std::sync::Arc;
 use api_base::problem::Problem;
 use api_domain::places::PlaceKind;
 use rowlock_client::types::{Booking, BookingId};
-use rowlock_facts::attributes::keys::renewal::REFERENCE;
-use rowlock_facts::attributes::names::RenewalRecord;
 use rowlock_proto::ErrorCode;
 
 use super::SubstituteSeat;
 use crate::app::App;
 use crate::layout::Layout;
 use crate::seasons::holds::SeasonTicket;
+use crate::seasons::records::subscription;
 use crate::seasons::renewal_terms::RenewalTerms;
 use crate::seasons::subscribers::SubscribedPlace;
 use crate::seasons::{Season, concessions};
@@ -45,15 +44,15 @@ pub async fn read(app: &App, booking: &Booking) -> Result<RenewalDetails, Proble
     let terms = Box::pin(RenewalTerms::read(app, &season, ticket.lead())).await?;
     let terms = terms.ok_or_else(no_renewal)?;
     let layout = app.layout_of(season.next()).await?;
-    let stored = app.fresh_attributes(RenewalRecord::of(ticket.lead().user)).await?;
+    let reference = subscription::read(app, &season, ticket.lead()).await?.reference;
 
     let label = |seat: u32| SubscribedPlace::of(&layout, PlaceKind::Seat(seat), String::new());
     let mut substitutes = Vec::new();
-    for substitute in &terms.exceptions.substitutes {
-        let date = season.remaining().find(|date| date.id == substitute.date);
-        if let Some(date) = date
-            && terms.seats.contains(&substitute.own_seat)
-        {
+    for date in Vec::from_iter(season.remaining()) {
+        for substitute in &terms.exceptions.substitutes {
+            if substitute.date != date.id || !terms.seats.contains(&substitute.own_seat) {
+                continue;
+            }
             let plan = app.layout_of(date).await?;
             substitutes.push(SubstituteSeat {
                 event_id: substitute.date.to_string(),
@@ -73,7 +72,7 @@ pub async fn read(app: &App, booking: &Booking) -> Result<RenewalDetails, Proble
     let places = typed.map(|(place, name)| SubscribedPlace::of(&layout, place, name)).collect();
     Ok(RenewalDetails {
         lead: ticket.lead().id,
-        reference: stored.get(REFERENCE)?.unwrap_or_default(),
+        reference,
         places,
         substitutes,
         prices: terms.priced_season().prices,

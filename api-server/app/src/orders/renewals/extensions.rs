@@ -4,7 +4,8 @@
 //! A request extends one page. The code handles these failures:
 //! - The server crashes: the operation goes on.
 //! - The caller sends no further page: the first one has begun an operation for all the others.
-//! - That operation and a request meet at one renewal: they give its extension the same key, so it happens once.
+//! - That operation and a request meet at one renewal: they give its extension the same key, so it happens once. If that
+//!   key is forgotten, the second extension changes nothing, and its email has the same `Message-ID`.
 
 use std::collections::BTreeSet;
 
@@ -12,24 +13,22 @@ use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
-use rowlock_client::types::{BookingState, OrganisationId};
+use rowlock_client::types::OrganisationId;
 use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::changes::ChangeRenewal;
 use super::{check_deadline, next_date, record_deadline};
-use crate::access::booking_pages::read_orders;
 use crate::app::Call;
 use crate::fields::parse_time;
-use crate::notify::renewals::{News, is_lead_in};
+use crate::notify::renewals::News;
 use crate::operations::{self, Goal, Next, Origin, Run, Subject};
 use crate::request::Request;
+use crate::seasons::holds::{self, Unpaid};
 use crate::seasons::renewal_amendment::{Amendment, not_open};
 use crate::seasons::subscribers::PAGE_BOOKINGS;
-use crate::seasons::{
-    CONCURRENT_RENEWALS_MAX, Season, concessions, holds, subject_of, unless_refused,
-};
+use crate::seasons::{CONCURRENT_RENEWALS_MAX, Season, concessions, subject_of, unless_refused};
 
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -119,6 +118,7 @@ impl ExtendRenewals {
         let goal = ChangeRenewal {
             amendment: Amendment::of(season, lead.id).with_deadline(Some(until_ms)),
             news: is_later.then_some(News::Changed { nonce: until_ms }),
+            is_one_of_many: true,
         };
         let key = Request::of_season(&season.id, format!("extension until {until_ms}")).key();
         operations::perform(&run.app.without_record(), Origin { key, by: run.by }, goal).await
@@ -132,13 +132,8 @@ impl ExtendRenewals {
         after: u32,
     ) -> Result<(ExtendedRenewals, Option<u32>), Problem> {
         let unsold = &Box::pin(concessions::unsold(&run.app, season)).await?;
-        let (mut leads, next) =
-            read_orders(&run.app, season.next().id, after, PAGE_BOOKINGS).await?;
-        leads.retain(|lead| {
-            is_lead_in(lead, &season.id)
-                && lead.state.owns_seats()
-                && lead.state != BookingState::Confirmed
-        });
+        let (date, page) = ((season.id.as_str(), season.next().id), (after, PAGE_BOOKINGS));
+        let (leads, next) = holds::unpaid_page(&run.app, date, Unpaid::Leads, page).await?;
 
         let work = Vec::from_iter(
             leads.iter().map(|lead| Box::pin(self.extend_one(run, season, lead, unsold))),

@@ -1,7 +1,7 @@
 //! Offers open renewals again on the season's next date, once the date of their leads is cancelled.
 //!
 //! The cancellation releases the leads, so only its held parts tell an open renewal from a declined one. The new lead
-//! has the old one's user, and so its prices and substitutes. The feed sends the new link, as for any offer.
+//! has the old one's user, and a copy of its subscription. The feed sends the new link, as for any offer.
 //!
 //! Each move is an operation on the old lead, so it overlaps with no change, withdrawal or erasure. The new holds take their
 //! places from the old ones, which are never free in between. The code handles these failures:
@@ -12,33 +12,30 @@
 //! - The new date is cancelled too before all have moved: the leads of both dates move, each renewal's latest one.
 //! - The buyer was erased: the parts are released, and no offer follows.
 
+use std::collections::BTreeMap;
+
 use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
 use futures_util::future::BoxFuture;
-use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
+use futures_util::{FutureExt as _, StreamExt as _, stream};
 use rowlock_client::CLUSTER;
 use rowlock_client::key::request_key;
-use rowlock_client::seasons::{SeasonDate, SeasonHold};
+use rowlock_client::seasons::{SeasonDate, SeasonFacts, SeasonHold, Subscription};
 use rowlock_client::types::{BookingId, BookingState, Event, EventId, EventState, OrganisationId};
-use rowlock_facts::attributes::Patch;
-use rowlock_facts::attributes::keys::{renewal, season as key};
-use rowlock_facts::attributes::names::{RenewalRecord, SeasonRecord};
 use serde::{Deserialize, Serialize};
 
 use super::{CONCURRENT_RENEWALS_MAX, reminders};
-use crate::access::booking_pages::read_orders;
 use crate::access::find::optional;
 use crate::app::App;
-use crate::caches::renewal_scans::BookingCursor;
-use crate::notify::renewals::is_lead_in;
 use crate::operations::{self, Goal, Next, Origin, Run, Subject};
 use crate::request::Request;
-use crate::seasons::holds::{self, SeasonTicket, is_incomplete};
+use crate::seasons::holds::{self, SeasonTicket, Unpaid, is_incomplete};
+use crate::seasons::records::{facts, subscription};
 use crate::seasons::renewal_fate::Fate;
 use crate::seasons::renewal_moves::{lead_key, successor};
 use crate::seasons::renewal_terms::RenewalTerms;
 use crate::seasons::subscribers::PAGE_BOOKINGS;
-use crate::seasons::{Season, SeasonStatus, unless_refused};
+use crate::seasons::{Season, SeasonStatus, renewals_page, unless_refused};
 
 /// Returns the dates that may have the lead of an open renewal: from the recorded one to the first that remains.
 pub(super) fn dates_with_leads(season: &Season) -> Vec<&Event> {
@@ -83,41 +80,50 @@ pub(super) async fn is_waiting(
 
 /// True if an open renewal of a cancelled date still holds its other dates.
 pub(super) async fn is_any_waiting(app: &App, season: &Season) -> Result<bool, Problem> {
-    // Each batch of a list asks, and has moved more renewals. So the search begins where the last one succeeded.
-    let dates = cancelled_dates(season);
-    let latest = app.renewal_scans.waiting_page(&season.id).filter(|it| dates.contains(&it.date));
-    let mut starts = Vec::from_iter(latest);
-    starts.extend(dates.into_iter().map(|date| BookingCursor { date, after: 0 }));
+    // The cancellation has yet to end these leads.
+    for date in cancelled_dates(season) {
+        let mut next = Some(0);
+        while let Some(after) = next {
+            let leads;
+            (leads, next) = unpaid_page(app, season, date, Unpaid::Leads, after).await?;
+            if !leads.is_empty() {
+                return Ok(true);
+            }
+        }
+    }
 
-    for start in starts {
-        if let Some(page) = Box::pin(find_waiting(app, season, start)).await? {
-            app.renewal_scans.set_waiting_page(&season.id, page);
-            return Ok(true);
+    // A move ends the old holds, and its new ones come after all of those. So the first page mostly has the answer.
+    let mut next = Some(0);
+    while let Some(after) = next {
+        let held;
+        (held, next) =
+            unpaid_page(app, season, season.next().id, Unpaid::LeadsAndParts, after).await?;
+
+        for lead in Vec::from_iter(held.iter().filter_map(lead_of_part)) {
+            if let Some(lead) = optional(app.inventory.order(lead).await)?
+                && season.is_cancelled(lead.value.event)
+                && Box::pin(is_waiting(app, season, &lead.value)).await?
+            {
+                return Ok(true);
+            }
         }
     }
     Ok(false)
 }
 
-/// Returns the first page from `start` on that has a renewal which waits for its move.
-async fn find_waiting(
+async fn unpaid_page(
     app: &App,
     season: &Season,
-    start: BookingCursor,
-) -> Result<Option<BookingCursor>, Problem> {
-    let mut next = Some(start.after);
-    while let Some(after) = next {
-        let mut leads;
-        (leads, next) = read_orders(app, start.date, after, PAGE_BOOKINGS).await?;
-        leads.retain(|lead| is_lead_in(lead, &season.id));
+    date: EventId,
+    selected: Unpaid,
+    after: u32,
+) -> Result<(Vec<StoredOrder>, Option<u32>), Problem> {
+    Ok(holds::unpaid_page(app, (&season.id, date), selected, (after, PAGE_BOOKINGS)).await?)
+}
 
-        let reads = Vec::from_iter(leads.iter().map(|lead| is_waiting(app, season, lead)));
-        let answers: Vec<bool> =
-            stream::iter(reads).buffered(CONCURRENT_RENEWALS_MAX).try_collect().await?;
-        if answers.contains(&true) {
-            return Ok(Some(BookingCursor { date: start.date, after }));
-        }
-    }
-    Ok(None)
+/// Returns the lead of a further date that is held.
+fn lead_of_part(order: &StoredOrder) -> Option<BookingId> {
+    order.ledger.season.as_ref().filter(|_| order.state == BookingState::Held)?.lead
 }
 
 /// Offers the renewals of the cancelled dates again. The season sells again once none is left.
@@ -127,7 +133,7 @@ pub(super) async fn offer_all(app: &App, season: &Season) -> Result<(), Problem>
         let mut next = Some(0);
         while let Some(after) = next {
             let leads;
-            (leads, next) = read_orders(app, date, after, PAGE_BOOKINGS).await?;
+            (leads, next) = renewals_page(app, &season.id, date, after).await?;
 
             let work =
                 Vec::from_iter(leads.iter().map(|lead| Box::pin(offer_one(app, season, lead))));
@@ -142,8 +148,9 @@ pub(super) async fn offer_all(app: &App, season: &Season) -> Result<(), Problem>
         tracing::warn!(season, left, "some renewals of a cancelled date were not offered again");
         return Ok(());
     }
-    let patch = Patch::default().set(key::RENEWAL_DATE, season.next().id);
-    Ok(app.set_attributes(SeasonRecord::of(&season.id), patch, CLUSTER, request_key()).await?)
+    let date = season.next().id;
+    let record_date = |facts: &mut SeasonFacts| facts.renewal_date = Some(date);
+    Ok(facts::update(app, &season.id, CLUSTER.into(), record_date).await?)
 }
 
 /// Returns true if nothing is left to do for this booking.
@@ -236,6 +243,11 @@ impl Goal for MoveRenewal {
         false
     }
 
+    /// Each attempt has its own key, and a cancellation causes one move for each renewal.
+    fn answers_repeats(&self) -> bool {
+        false
+    }
+
     fn advance<'a>(
         &'a self,
         (): &'a mut (),
@@ -268,14 +280,15 @@ async fn hold_lead(
     ticket: &SeasonTicket,
 ) -> Result<Option<StoredOrder>, Problem> {
     let (old, date) = (ticket.lead(), season.next());
-    let attributes = RenewalRecord::of(old.user);
-    let stored = app.fresh_attributes(attributes).await?;
-    if stored.has(renewal::DECLINED) || stored.has(renewal::WITHDRAWN) {
+    let record_move = |subscription: &mut Subscription| {
+        if !subscription.is_declined {
+            subscription.next_date = Some(date.id);
+        }
+    };
+    let subscription = subscription::update(app, season, old, CLUSTER.into(), record_move).await?;
+    if subscription.is_declined {
         return Ok(None);
     }
-
-    let patch = Patch::default().set(renewal::NEXT_DATE, date.id);
-    app.set_attributes(attributes, patch, CLUSTER, run.request.step_key()).await?;
     let Some(buyer) = old.extras.buyer.as_deref() else { return Ok(None) };
 
     // A change that the cancellation has overtaken has reached only the further dates.
@@ -301,8 +314,9 @@ async fn hold_lead(
     (hold.until_ms, hold.buyer) = (terms.until_ms.max(old.expires_ms), Some(buyer.clone()));
 
     let (hold, key) = ((hold, &terms.types[..]), lead_key(season, old.user));
-    let held = Box::pin(holds::hold_date(app, (&priced, date), hold, CLUSTER.into(), key)).await?;
-    Ok(Some(held.value))
+    let held =
+        subscription::hold_lead(app, (&priced, date), hold, &subscription, CLUSTER.into(), key);
+    Ok(Some(Box::pin(held).await?.value))
 }
 
 /// Releases the further dates of unpaid renewals whose first date is gone, so that they can be offered again.
@@ -311,28 +325,30 @@ pub(super) async fn release_orphans(
     request: &Request,
     season: &Season,
 ) -> Result<(), Problem> {
-    // Renewals that have already moved have their lead on the next date.
+    // An id names its event only by a number, so one lead is read for each event.
     let event_of = |id: BookingId| (id.slot().number(), id.locator().event_no());
-    let mut next_event = None;
+    let mut dates_of_leads = BTreeMap::new();
+
     for date in Vec::from_iter(season.remaining()) {
         let mut next = Some(0);
         while let Some(after) = next {
-            let orders;
-            (orders, next) = read_orders(app, date.id, after, PAGE_BOOKINGS).await?;
-            if date.id == season.next().id {
-                next_event = next_event.or_else(|| orders.first().map(|it| event_of(it.id)));
-            }
+            let held;
+            (held, next) = unpaid_page(app, season, date.id, Unpaid::LeadsAndParts, after).await?;
 
             let mut orphans = Vec::new();
-            for order in &orders {
-                let record =
-                    order.ledger.season.as_deref().filter(|_| order.state == BookingState::Held);
-                let lead =
-                    record.filter(|it| it.season == season.id && it.renewal).and_then(|it| it.lead);
-                if let Some(lead) = lead.filter(|&lead| Some(event_of(lead)) != next_event) {
+            for part in &held {
+                let Some(lead) = lead_of_part(part) else { continue };
+                if !dates_of_leads.contains_key(&event_of(lead))
+                    && let Some(found) = optional(app.inventory.booking(lead).await)?
+                {
+                    dates_of_leads.insert(event_of(lead), found.value.event);
+                }
+
+                // Renewals that have already moved have their lead on the next date.
+                if dates_of_leads.get(&event_of(lead)) != Some(&season.next().id) {
                     // A move that is under way takes the hold over.
                     operations::settle(app, lead.into()).await?;
-                    orphans.push(order.id);
+                    orphans.push(part.id);
                 }
             }
             holds::release_parts(app, request, &orphans).await?;
