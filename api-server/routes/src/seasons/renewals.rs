@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use api_app::app::Call;
 use api_app::orders::renewals::extensions::{self, ExtendedRenewals, RenewalExtension};
 use api_app::orders::renewals::reminders::{self, NewReminders};
-use api_app::orders::renewals::{self, NewRenewals, RenewalResults, SubstituteSeat, details};
+use api_app::orders::renewals::{self, NewRenewals, RenewalResults, SubstituteSeat, details, lists};
 use api_app::seasons::Season;
 use api_app::seasons::subscribers::{self, SubscribedPlace, SubscriberList, SubscriberTable};
 use api_base::money::Amount;
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::time;
+use api_http::rules::ValueLimit;
 use api_http::{Json, reply};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
@@ -22,12 +23,18 @@ use utoipa::ToSchema;
 
 use super::by_category;
 use crate::endpoint::endpoints;
+use crate::paging::Paging;
+
+/// Enough for the longest list, with six places for each subscriber.
+const LIST_VALUES: ValueLimit = ValueLimit { total: 1_000_000, ..ValueLimit::USUAL };
 
 endpoints! {
     list: SeasonSeller, Scope(BookingsRead), NoBody, Safe;
     get: BookingSeller, Scope(BookingsRead), NoBody, Safe;
     read_table: SeasonManager, Scope(BookingsImport), MiB(16), Keyed, cards: Cards::Whole, on_repeat: ByHandler;
     offer: SeasonManager, Scope(BookingsImport), MiB(4), Keyed, on_repeat: ByHandler;
+    offer_list: SeasonManager, Scope(BookingsImport), MiB(16), Keyed, values: LIST_VALUES, on_repeat: FirstResponse;
+    offered_lists: SeasonSeller, Scope(BookingsRead), NoBody, Safe;
     extend: SeasonManager, Scope(BookingsImport), KiB(64), Keyed, on_repeat: ByHandler;
     remind: SeasonSeller, Scope(BookingsWrite), KiB(64), Keyed;
 }
@@ -35,7 +42,7 @@ endpoints! {
 /// List the subscribers of a season.
 ///
 /// This is next year's list: each paid subscription with its holder and places. It leaves out those that staff have ended,
-/// and those that are wholly refunded or charged back. Pages after the first may be a minute old.
+/// and those that are wholly refunded or charged back.
 #[utoipa::path(get, path = "/seasons/{seasonId}/subscribers", tag = "bookings",
     params(("renewing" = Option<bool>, Query, description = "true: instead, those whose renewal is still open"),
         ("cursor" = Option<String>, Query, description = "`nextCursor` of the page before")),
@@ -75,8 +82,8 @@ pub(crate) async fn read_table(
 /// Offer renewals.
 ///
 /// Holds each subscriber's places on all dates until the deadline, and emails them a link to pay. Nobody is charged automatically. Send
-/// a longer list in batches; a subscriber who is sent again gets no second offer. The season's `keepUntil` is raised to
-/// the deadline, unless `ownDeadline` is true.
+/// more than 500 subscribers to `renewal-lists`. A subscriber who is sent again gets no second offer, also after a correction
+/// of their row. The season's `keepUntil` is raised to the deadline, unless `ownDeadline` is true.
 #[utoipa::path(post, path = "/seasons/{seasonId}/renewals", tag = "bookings", request_body = NewRenewals,
     params(("dryRun" = Option<bool>, Query, description = "true: only check the subscribers and their seats")),
     responses((status = 200, description = "The outcome of the batch", body = RenewalResults),
@@ -91,6 +98,70 @@ pub(crate) async fn offer(
     let results =
         Box::pin(renewals::offer(&call, &season.value, body.value, query.flag("dryRun")?)).await?;
     Ok(reply::json(StatusCode::OK, &results))
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct AcceptedRenewalList {
+    /// `GET /operations/{operationId}` has the progress, and at the end the `outcome`: see `RenewalListResults`.
+    operation_id: String,
+}
+
+/// Offer a whole list of renewals.
+///
+/// Offers renewals to up to 25,000 subscribers in the background, as `POST /seasons/{seasonId}/renewals` does for a batch.
+/// Once the list is accepted, the servers finish it by themselves. A list that is not accepted offers nothing.
+#[utoipa::path(post, path = "/seasons/{seasonId}/renewal-lists", tag = "bookings", request_body = NewRenewals,
+    responses((status = 202, description = "The list is stored", body = AcceptedRenewalList),
+        (status = 409, description = "sale-closed, channel-closed, event-state-conflict, upgrade-not-finalized"),
+        (status = 422, description = "invalid, seat-unknown, idempotency-key-reused")))]
+pub(crate) async fn offer_list(
+    call: Call,
+    season: Answered<Season>,
+    body: Json<NewRenewals>,
+) -> Result<Response, Problem> {
+    let id = Box::pin(lists::start(&call, &season.value, body.value)).await?;
+    Ok(reply::json(StatusCode::ACCEPTED, &AcceptedRenewalList { operation_id: id.to_string() }))
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct RenewalList {
+    /// `GET /operations/{operationId}` has the progress, and at the end the `outcome`.
+    operation_id: String,
+    created_at: String,
+    /// The number of its subscribers.
+    length: u32,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct RenewalLists {
+    lists: Vec<RenewalList>,
+    /// Send this value as `cursor` to get the next page. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
+}
+
+/// List the offered lists of renewals.
+///
+/// These are the lists that are being offered in the background, and for up to 30 days those that are finished.
+#[utoipa::path(get, path = "/seasons/{seasonId}/renewal-lists", tag = "bookings", params(Paging),
+    responses((status = 200, description = "One page, the latest first", body = RenewalLists)))]
+pub(crate) async fn offered_lists(
+    call: Call,
+    season: Answered<Season>,
+    paging: Paging,
+) -> Result<Response, Problem> {
+    let operations = Box::pin(lists::of_season(&call.app, &season.value)).await?;
+    let all = operations.into_iter().map(|operation| RenewalList {
+        operation_id: operation.id.to_string(),
+        created_at: time::rfc3339(operation.begun_ms),
+        length: operation.standing.total,
+    });
+
+    let (lists, next_cursor) = paging.page(all, |list| list.operation_id.clone())?;
+    Ok(reply::json(StatusCode::OK, &RenewalLists { lists, next_cursor }))
 }
 
 /// Extend the open renewals.

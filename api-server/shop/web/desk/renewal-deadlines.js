@@ -16,10 +16,9 @@ const LISTED_MAX = 50;
 export function openRenewalsLink(seasonId) {
   const element = el("a", { href: `#/seasons/${seasonId}/subscribers?status=OPEN` }, t("Show list"));
 
-  /** @param {{ cached: boolean }} options */
-  async function count({ cached }) {
+  async function count() {
     // The link works without its number.
-    const page = await api.get(`/seasons/${seasonId}/subscriptions`, { limit: 1, cached }).catch(() => undefined);
+    const page = await api.get(`/seasons/${seasonId}/subscriptions`, { limit: 1 }).catch(() => undefined);
     element.textContent = page ? t("Show list ({0})", number(page.counts.open)) : t("Show list");
   }
 
@@ -41,7 +40,7 @@ export function deadlinesCard(season, listLink, signal) {
     const done = el("span.soft");
     fill(result, bar, done);
     guardUnsaved(bar, () => true);
-    const { counts } = await api.get(`/seasons/${season.id}/subscriptions`, { limit: 1, cached: true });
+    const { counts } = await api.get(`/seasons/${season.id}/subscriptions`, { limit: 1 });
 
     /** @type {string[]} */
     const refused = [];

@@ -1,13 +1,15 @@
-// Offers renewals in three steps: the list of subscribers, the terms, and a check. The offer goes in batches, with progress.
+// Offers renewals in three steps: the list of subscribers, the terms, and a check. The servers then offer the list by themselves.
 
 import * as api from "../shared/api.js";
 import { el, fill } from "../shared/dom.js";
 import { local, moment, number, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { doing, field, figures, form, guardUnsaved } from "../shared/ui.js";
+import { followOperation } from "./operations.js";
 import { reload } from "./parts.js";
 import { deadlinesCard, openRenewalsLink } from "./renewal-deadlines.js";
 import { listStep, shortList } from "./renewal-list.js";
+import { earlierLists, existingLink, refusalsOf } from "./renewal-results.js";
 import { chooseSubstitute, isSamePlace, withSubstitute } from "./renewal-seats.js";
 import { seasonHead, seasonsOf } from "./seasons.js";
 import { holderNames } from "./subscription-parts.js";
@@ -16,10 +18,11 @@ import { holderNames } from "./subscription-parts.js";
 /** @typedef {import("./renewal-list.js").List} List */
 /** @typedef {{ kept: number, repeated: number, problems: (string | Node)[], withoutEmail: Subscriber[], warnings: string[], holdersOfTwo: string[] }} Outcome */
 /** @typedef {{ renewUntil: string, late: boolean, again: boolean, ownDeadline: boolean, substitutes: import("./renewal-seats.js").Substitute[] }} Terms */
+/** @typedef {import("./renewal-results.js").Refusal} Refusal */
+/** @typedef {{ kept: number, repeated: number, refused: Refusal[], warnings: string[], holdersOfTwo: string[] }} Answers */
 
-/** Subscribers in one request. A check takes the most that the API allows; an offer takes fewer, so that its progress shows. */
-const CHECK_BATCH = 500;
-const OFFER_BATCH = 250;
+/** The most subscribers that the API checks in one request. */
+const BATCH_MAX = 500;
 const STEPS = [t("List"), t("Terms of the offer"), t("Check and send")];
 
 const helpCard = () =>
@@ -40,6 +43,29 @@ const exceptions = ({ problems, withoutEmail }) => [
   problems.length > 0 && el("div.notice.warn", el("strong.small", t("Left out")), shortList(problems)),
 ];
 
+/**
+ * Returns the positions of the subscribers in each batch. The rows of one person stay together, since the API would take
+ * a further subscription for a correction of the first unless it sees both.
+ * @param {Subscriber[]} subscribers
+ */
+function batchesOf(subscribers) {
+  /** @type {Map<string, number[]>} */
+  const byPerson = new Map();
+  for (const [index, { name, email }] of subscribers.entries()) {
+    const person = `${email.toLowerCase()} ${name.toLowerCase()}`;
+    byPerson.set(person, [...(byPerson.get(person) ?? []), index]);
+  }
+
+  /** @type {number[][]} */
+  const batches = [];
+  for (const rows of byPerson.values()) {
+    const last = batches.at(-1);
+    if (last && last.length + rows.length <= BATCH_MAX) last.push(...rows);
+    else for (let at = 0; at < rows.length; at += BATCH_MAX) batches.push(rows.slice(at, at + BATCH_MAX));
+  }
+  return batches.map((rows) => rows.sort((one, other) => one - other));
+}
+
 /** @param {{ season: string, me: import("./seasons.js").Staff, query: URLSearchParams, signal: AbortSignal }} route */
 export default async function renewals({ season: id, me, query, signal }) {
   /** @type {import("./seasons.js").Season} */
@@ -59,7 +85,7 @@ export default async function renewals({ season: id, me, query, signal }) {
   const withEarlier = (hint) => (season.renewUntil ? `${hint} ${t("Leave it empty to keep that of the earlier offer.")}` : hint);
 
   const openLink = openRenewalsLink(id);
-  if (season.renewUntil) openLink.count({ cached: true });
+  if (season.renewUntil) openLink.count();
 
   const title = el("h2", { tabindex: "-1" }, t("New renewals"));
   const stages = el("ol.plain.stages", { "aria-label": t("Steps") }, STEPS.map((words) => el("li", words)));
@@ -88,10 +114,11 @@ export default async function renewals({ season: id, me, query, signal }) {
    * Returns the line of a refused subscriber. If a seat is taken on one date, its button chooses a substitute, and checks the list again.
    * @param {{ list: List, terms: Terms, isCheck: boolean }} offer
    * @param {Subscriber} subscriber
-   * @param {{ detail: string, eventId?: string, seat?: import("./subscription-parts.js").Place }} refusal
+   * @param {Refusal} refusal
    */
-  function refusedLine({ list, terms, isCheck }, { name, email, reference, places }, { detail, eventId, seat }) {
+  function refusedLine({ list, terms, isCheck }, { name, email, reference, places }, { detail, eventId, seat, bookingId }) {
     const holder = name || email || reference;
+    if (bookingId) return el("span", `${holder}: `, existingLink(bookingId));
     if (!eventId || !isCheck) return `${holder}: ${detail}`;
 
     const choose = async () => {
@@ -108,43 +135,95 @@ export default async function renewals({ season: id, me, query, signal }) {
   }
 
   /**
+   * Checks or offers a list with a request for each batch.
+   * @param {Subscriber[]} subscribers
+   * @param {Terms} terms
+   * @param {{ dryRun: boolean, showDone: (count: number) => void }} options
+   * @returns {Promise<Answers>}
+   */
+  async function sendBatches(subscribers, terms, { dryRun, showDone }) {
+    /** @type {Answers} */
+    const sums = { kept: 0, repeated: 0, refused: [], warnings: [], holdersOfTwo: [] };
+    // A check holds nothing, so each batch must be told the standing places of those before it.
+    /** @type {number[] | undefined} */
+    let counted;
+    for (const rows of batchesOf(subscribers)) {
+      signal.throwIfAborted();
+      const batch = rows.map((index) => subscribers[index]);
+      const { kept, repeated, refused, warnings = [], duplicates = [], standingCounts } = await api.post(`/seasons/${id}/renewals?dryRun=${dryRun}`, { ...terms, subscribers: batch, standingCounts: counted, ...emailSettings() });
+      counted = standingCounts;
+      sums.kept += kept;
+      sums.repeated += repeated;
+      if (sums.warnings.length === 0) sums.warnings = warnings;
+      for (const refusal of refused) sums.refused.push({ ...refusal, index: rows[refusal.index] });
+      for (const { index } of duplicates) sums.holdersOfTwo.push(batch[index].name || batch[index].email);
+      showDone(sums.kept + sums.repeated + sums.refused.length);
+    }
+    return sums;
+  }
+
+  /**
+   * Hands a list to the servers, and waits until they have offered it.
+   * @param {Subscriber[]} subscribers
+   * @param {Terms} terms
+   * @param {{ onAccepted: () => void, showDone: (count: number) => void }} options
+   * @returns {Promise<Answers>}
+   */
+  async function offerList(subscribers, terms, { onAccepted, showDone }) {
+    const accepted = await api.post(`/seasons/${id}/renewal-lists`, { ...terms, subscribers, ...emailSettings() }).catch((problem) => {
+      if (problem.code !== "upgrade-not-finalized") throw problem;
+    });
+    // The kept seats go on sale at their time, so an offer can't wait for an upgrade.
+    if (!accepted) return sendBatches(subscribers, terms, { dryRun: false, showDone });
+
+    onAccepted();
+    const { outcome } = await followOperation(accepted.operationId, ({ progress }) => showDone(progress.done), signal);
+    return { kept: outcome.kept, repeated: outcome.repeated, refused: refusalsOf(outcome), warnings: [], holdersOfTwo: [] };
+  }
+
+  /**
    * @param {List} list
    * @param {Terms} terms
    * @param {boolean} dryRun
    */
   async function run(list, terms, dryRun) {
     const { subscribers } = list;
-    const size = dryRun ? CHECK_BATCH : OFFER_BATCH;
     const bar = el("progress", { max: subscribers.length, value: 0, "aria-label": t("Renewals") });
     const done = el("span.soft", t("{0} of {1}", 0, number(subscribers.length)));
     fill(result, bar, done);
     goTo(2);
-    guardUnsaved(bar, () => !dryRun);
-    /** @type {Outcome} */
-    const sums = { kept: 0, repeated: 0, problems: [...list.problems], withoutEmail: [], warnings: [], holdersOfTwo: [] };
-    // A check holds nothing, so each batch must be told the standing places of those before it.
-    /** @type {number[] | undefined} */
-    let counted;
+
+    let needsPage = !dryRun;
+    guardUnsaved(bar, () => needsPage);
+    const onAccepted = () => {
+      needsPage = false;
+      result.append(el("p.small.soft", t("You can close this page. The offer goes on, and its result stays on this tab.")));
+    };
+    /** @param {number} count */
+    const showDone = (count) => {
+      bar.value = count;
+      done.textContent = t("{0} of {1}", number(count), number(subscribers.length));
+    };
+
+    /** @type {Answers} */
+    let answers;
     try {
-      for (let at = 0; at < subscribers.length && !signal.aborted; at += size) {
-        const batch = subscribers.slice(at, at + size);
-        const { kept, repeated, refused, warnings = [], duplicates = [], standingCounts } = await api.post(`/seasons/${id}/renewals?dryRun=${dryRun}`, { ...terms, subscribers: batch, standingCounts: counted, ...emailSettings() });
-        counted = standingCounts;
-        sums.kept += kept;
-        sums.repeated += repeated;
-        if (sums.warnings.length === 0) sums.warnings = warnings;
-        for (const refusal of refused) sums.problems.push(refusedLine({ list, terms, isCheck: dryRun }, batch[refusal.index], refusal));
-        for (const { index } of duplicates) sums.holdersOfTwo.push(batch[index].name || batch[index].email);
-        const leftOut = new Set(refused.map((/** @type {{ index: number }} */ it) => it.index));
-        sums.withoutEmail.push(...batch.filter((it, index) => !it.email && !leftOut.has(index)));
-        bar.value = at + batch.length;
-        done.textContent = t("{0} of {1}", number(bar.value), number(subscribers.length));
-      }
+      answers = await (dryRun ? sendBatches(subscribers, terms, { dryRun, showDone }) : offerList(subscribers, terms, { onAccepted, showDone }));
     } catch (problem) {
+      if (signal.aborted) return;
       fill(result, el("p.notice.danger", t("This was interrupted. Check the list again to go on: nobody gets a second offer.")), el("div", backTo(1)));
       if (dryRun) goTo(1);
       throw problem;
     }
+
+    const { refused, ...counts } = answers;
+    const leftOut = new Set(refused.map(({ index }) => index));
+    /** @type {Outcome} */
+    const sums = {
+      ...counts,
+      problems: [...list.problems, ...refused.map((refusal) => refusedLine({ list, terms, isCheck: dryRun }, subscribers[refusal.index], refusal))],
+      withoutEmail: subscribers.filter(({ email }, index) => !email && !leftOut.has(index)),
+    };
     if (dryRun) showCheck(list, terms, sums);
     else showOffered(terms, sums);
   }
@@ -175,7 +254,7 @@ export default async function renewals({ season: id, me, query, signal }) {
    */
   function showOffered({ renewUntil }, outcome) {
     stages.hidden = true;
-    if (season.renewUntil) openLink.count({ cached: false });
+    if (season.renewUntil) openLink.count();
     fill(
       result,
       el(
@@ -216,5 +295,5 @@ export default async function renewals({ season: id, me, query, signal }) {
   markStep(0);
 
   const card = el("section.card.stack.flat-bar.renewal-steps", title, stages, steps);
-  return el("div.stack.wide", seasonHead(season, me, "/renewals"), el("div.sides", card, season.renewUntil ? deadlinesCard(season, openLink.element, signal) : helpCard()));
+  return el("div.stack.wide", seasonHead(season, me, "/renewals"), el("div.sides", card, season.renewUntil ? deadlinesCard(season, openLink.element, signal) : helpCard()), earlierLists(id, zone, signal));
 }

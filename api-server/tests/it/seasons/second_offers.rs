@@ -4,7 +4,7 @@ use api_app::auth::orders::booking_of_token;
 use serde_json::{Value, json};
 
 use crate::harness::{Server, cash};
-use crate::support::seasons::{DAY_MS, Season, in_days, renewal_tokens, subscriber};
+use crate::support::seasons::{DAY_MS, Season, dates, in_days, renewal_tokens, subscriber};
 
 /// Returns the path of the renewal.
 async fn offer_first_seat(season: &Season<'_>, name: &str) -> String {
@@ -80,7 +80,7 @@ async fn list_recognises_an_offer_that_was_made_again_with_changed_seats() {
 }
 
 #[tokio::test]
-async fn check_names_a_subscriber_who_has_paid_under_a_corrected_address() {
+async fn check_refuses_a_subscriber_who_has_paid_under_a_corrected_address() {
     let server = &Server::new();
     let season = Season::open(server).await;
     let renewal = offer_first_seat(&season, "typo").await;
@@ -91,7 +91,129 @@ async fn check_names_a_subscriber_who_has_paid_under_a_corrected_address() {
 
     http!(server, "organiser" POST ("/seasons/{}/renewals?dryRun=true", season.id)
         {"renewUntil": in_days(server, 10), "subscribers": [subscriber("bo", &[3]), subscriber("ann", &[1])]}
-        => .kept == 2, .duplicates len 1, .duplicates[0].index == 1);
+        => .kept == 1, .refused len 1, .refused[0].index == 1, .refused[0].code == "already-exists");
+}
+
+fn numbered(reference: &str, name: &str, seats: &[u32]) -> Value {
+    let mut entry = subscriber(name, seats);
+    entry["reference"] = json!(reference);
+    entry
+}
+
+#[tokio::test]
+async fn corrected_row_gets_no_second_offer_and_names_the_first() {
+    let corrections = [
+        (numbered("K7", "typo", &[1]), numbered("K7", "ann", &[2])),
+        (numbered("K7", "typo", &[1]), numbered("K7", "ann", &[1])),
+        (numbered("K7", "ann", &[1]), numbered("K8", "ann", &[1])),
+        (numbered("K7", "ann", &[1]), subscriber("ann", &[2])),
+        (subscriber("ann", &[1]), subscriber("ann", &[2])),
+    ];
+    for (offered, corrected) in corrections {
+        let server = &Server::new();
+        let season = Season::open(server).await;
+        let renewal = offer_again(&season, &offered).await;
+
+        for (is_paid, states) in [(false, "RAAAA"), (true, "SAAAA")] {
+            if is_paid {
+                http!(server, "organiser" POST "{renewal}/confirm-direct" with cash(100) => 200);
+            }
+            let answer = check!(season.offer(&json!([corrected])).await
+                => .kept == 0, .refused[0].code == "already-exists", has "change the seats or the buyer");
+            assert_eq!(format!("/bookings/{}", answer.text_at("/refused/0/bookingId")), renewal);
+            assert_eq!(season.states().await, [states; 3]);
+        }
+    }
+}
+
+#[tokio::test]
+async fn reference_is_recognised_after_the_first_date_was_cancelled() {
+    for is_paid in [false, true] {
+        let server = &Server::new();
+        let season = Season::open(server).await;
+        let renewal = offer_again(&season, &numbered("K7", "typo", &[1])).await;
+        if is_paid {
+            http!(server, "organiser" POST "{renewal}/confirm-direct" with cash(100) => 200);
+        }
+        season.cancel(0).await;
+
+        // The open renewal waits for its move at first, and has moved at the second offer.
+        for _ in 0..2 {
+            check!(season.offer(&json!([numbered("K7", "ann", &[2])])).await
+                => .kept == 0, .refused[0].code == "already-exists");
+            Box::pin(server.recover()).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn corrected_row_is_offered_once_its_renewal_is_withdrawn() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    offer_and_withdraw(&season, &numbered("K7", "typo", &[1])).await;
+
+    check!(season.offer(&json!([numbered("K7", "ann", &[2])])).await => .kept == 1);
+}
+
+#[tokio::test]
+async fn corrected_lists_that_arrive_together_cause_one_offer() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let lists = [json!([numbered("K7", "typo", &[1])]), json!([numbered("K7", "ann", &[2])])];
+
+    let (one, other) = tokio::join!(season.offer(&lists[0]), season.offer(&lists[1]));
+    assert_eq!(one.list("/refused").len() + other.list("/refused").len(), 1);
+    assert_eq!(season.states().await[0].matches('R').count(), 1);
+}
+
+#[tokio::test]
+async fn standing_place_is_not_offered_again_under_another_reference() {
+    let server = &Server::new();
+    let venue = http!(server, "organiser" POST "/venues" with api_testing::bodies::venue_with_floor() => 201).id();
+    let season = Season::of(server, dates(server, &venue, 2).await, json!({})).await;
+    let row = |reference: &str| json!({"reference": reference, "email": "ann@example.org", "places": [{"section": "Pit"}]});
+
+    check!(season.offer(&json!([row("K7")])).await => .kept == 1);
+    check!(season.offer(&json!([row("K8")])).await => .kept == 0, .refused[0].code == "already-exists");
+    check!(season.offer(&json!([row("K8"), row("K7")])).await => .kept == 1, .repeated == 1);
+}
+
+#[tokio::test]
+async fn table_that_was_offered_without_its_customer_numbers_counts_as_offered() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    offer_and_withdraw(&season, &subscriber("bo", &[2])).await;
+    let renewal = offer_again(&season, &subscriber("ann", &[1])).await;
+    http!(server, "organiser" DELETE "{renewal}/buyer" => success);
+
+    check!(season.offer(&json!([numbered("K7", "ann", &[1]), numbered("K8", "bo", &[2])])).await
+        => .kept == 0, .repeated == 1, .refused[0].code == "booking-expired");
+}
+
+#[tokio::test]
+async fn another_reference_or_name_is_another_subscription() {
+    let mut relative = subscriber("ann", &[2]);
+    relative["name"] = json!("Ann Junior");
+
+    for further in [numbered("K8", "ann", &[2]), relative] {
+        let server = &Server::new();
+        let season = Season::open(server).await;
+        offer_again(&season, &numbered("K7", "ann", &[1])).await;
+        check!(season.offer(&json!([further])).await => .kept == 1, .duplicates len 1);
+    }
+}
+
+#[tokio::test]
+async fn one_of_several_subscriptions_can_be_offered_again_alone() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let list = json!([subscriber("office", &[1]), subscriber("office", &[2])]);
+    let first = offer_again(&season, &list[0]).await;
+    check!(season.offer(&list).await => .kept == 1);
+    http!(server, "organiser" DELETE "{first}/season" => 204);
+
+    http!(server, "organiser" POST ("/seasons/{}/renewals", season.id)
+        {"renewUntil": in_days(server, 10), "subscribers": [list[0]], "again": true} => .kept == 1);
 }
 
 #[tokio::test]

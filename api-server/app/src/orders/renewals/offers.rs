@@ -3,6 +3,7 @@
 //! The first step records the deadline, and each further one offers a page of renewals. The feed reports each lead, and
 //! its email is written once the other dates are held. The code handles these failures:
 //! - The server crashes: the operation goes on. The goal has each lead's key, so nobody gets a second offer.
+//! - Another list offers a renewal to the same subscriber after the batch was checked: the first step refuses this one.
 //! - A seat is taken after the batch was checked: that renewal is taken back, and the same list can offer it again.
 //! - The next date is cancelled meanwhile: its leads move like all others, and the rest are held on the date after it.
 
@@ -13,24 +14,26 @@ use api_domain::owner::StoredOrder;
 use api_domain::purchase::PurchaseChange;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
-use rowlock_client::seasons::{SeasonDate, SeasonHold};
+use rowlock_client::seasons::{SeasonDate, SeasonFacts, SeasonHold, Subscription};
 use rowlock_client::types::{
     BookingState, Buyer, Event, EventId, OrganisationId, RequestKey, UserId,
 };
-use rowlock_client::{Answered, CLUSTER, Principal};
-use rowlock_facts::attributes::Patch;
-use rowlock_facts::attributes::keys::renewal::{DECLINED, REFERENCE};
-use rowlock_facts::attributes::keys::season as key;
-use rowlock_facts::attributes::names::{RenewalRecord, SeasonRecord};
+use rowlock_client::{Answered, Principal};
+use rowlock_facts::attributes::names::SeasonRecord;
 use serde::{Deserialize, Serialize};
 
+use super::other_tickets::{Claimant, OtherTickets, Row, already_offered, person_of};
 use super::reminders::EmailSettings;
-use super::{CONCURRENT_OFFERS_MAX, Renewal, are_seats_on_sale, next_date, record_deadline, taken};
-use crate::app::{App, Call};
+use super::{
+    CONCURRENT_OFFERS_MAX, Renewal, Sender, are_seats_on_sale, next_date,
+    progress_at, record_deadline, taken,
+};
+use crate::app::App;
 use crate::operations::{self, Goal, Next, Origin, Run, StoredRefusal, Subject};
 use crate::seasons::holds::{self, SeasonTicket};
+use crate::seasons::records::{facts, subscription};
 use crate::seasons::renewal_terms::Exceptions;
-use crate::seasons::{Season, deadline, renewal_reference, setup, subject_of, unless_refused};
+use crate::seasons::{Season, deadline, setup, subject_of, unless_refused};
 
 /// The offers of one step. The end of a step waits for its slowest offer, so smaller pages would slow a long list down.
 const PAGE_OFFERS: usize = 250;
@@ -38,6 +41,8 @@ const PAGE_OFFERS: usize = 250;
 /// The new renewal of one subscriber.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub(super) struct Offer {
+    /// Its position in the list.
+    row: usize,
     /// The user and the key of its lead.
     guest: u128,
     key: u128,
@@ -54,12 +59,13 @@ pub(super) struct Offer {
 }
 
 impl Offer {
-    pub(super) fn of(renewal: Renewal, generation: u32) -> Self {
+    pub(super) fn of(renewal: Renewal, row: usize, generation: u32) -> Self {
         let (hold, key) = renewal.lead_hold(generation);
         let Buyer { name, email, phone, address } = hold.buyer.unwrap_or_default();
         let Renewal { seats, types, reference, exceptions, .. } = renewal;
         let (guest, key, standing) = (hold.user.0, key.0, hold.date.standing);
         Self {
+            row,
             guest,
             key,
             reference,
@@ -92,20 +98,22 @@ impl Offer {
         (hold, RequestKey(self.key))
     }
 
-    /// Stores the substitutes, and the reference, which a second offer needs in order to have the same identity.
-    async fn store_attributes(&self, app: &App, run: &Run, season: &Season) -> Result<(), Problem> {
-        let guest = UserId(self.guest);
-        if !self.exceptions.substitutes.is_empty() {
-            self.exceptions.write(app, season, guest, run.request.step_key()).await?;
+    fn subscription(&self) -> Subscription {
+        Subscription {
+            reference: self.reference.clone(),
+            substitutes: self.exceptions.substitutes.clone(),
+            ..Subscription::default()
         }
+    }
 
-        // A list may have any reference, also one that is too long for an attribute.
-        if !self.reference.is_empty() {
-            let patch = Patch::default().set(REFERENCE, self.reference.clone());
-            let (record, key) = (RenewalRecord::of(guest), run.request.step_key());
-            unless_refused(app.set_attributes(record, patch, CLUSTER, key).await)?;
+    fn claimant(&self) -> Claimant {
+        Claimant {
+            reference: self.reference.clone(),
+            person: person_of(&self.email, &self.name),
+            name: self.name.clone(),
+            seats: self.seats.clone(),
+            standing: self.standing.clone(),
         }
-        Ok(())
     }
 }
 
@@ -113,7 +121,7 @@ impl Offer {
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub(super) struct KeptSeats {
     pub(super) on_all_dates: Vec<u32>,
-    /// Those of them that another season keeps. They stay so, and can be held all the same.
+    /// The seats among these that another season keeps. They stay in its channel, and can be held all the same.
     pub(super) shared: Vec<u32>,
     /// For each date, the free seats that have a substitute on some date.
     pub(super) substituted: Vec<(u128, Vec<u32>)>,
@@ -125,6 +133,9 @@ pub(crate) struct OfferRenewals {
     pub(super) organisation: Option<u128>,
     /// The season's next date when the batch was checked.
     pub(super) date: u128,
+    /// The check has seen the subscribers' tickets up to this booking of that date. It is `None` while renewals move to
+    /// the date, since their new leads would look like new offers.
+    pub(super) checked_seq: Option<u32>,
     pub(super) until_ms: u64,
     pub(super) own_deadline: bool,
     pub(super) emails: EmailSettings,
@@ -140,6 +151,8 @@ pub(crate) struct NotOffered {
     /// Another request had made these.
     repeated: BTreeSet<usize>,
     refused: BTreeMap<usize, StoredRefusal>,
+    /// The rows of all other offers, by their positions in the list.
+    offered_rows: BTreeSet<usize>,
 }
 
 #[derive(Debug, Default, Deserialize, Serialize)]
@@ -154,7 +167,7 @@ async fn take_back(app: &App, run: &Run, lead: &StoredOrder) -> Result<(), Probl
     let ticket = Box::pin(SeasonTicket::read_by_id(app, lead.id)).await?;
     Box::pin(holds::release_dates(app, &run.request, &ticket)).await?;
 
-    renewal_reference::erase(app, lead).await?;
+    Box::pin(subscription::erase_reference(app, lead)).await?;
     let change = PurchaseChange::forget_failed_offer(lead);
     crate::purchase::apply(app, change, run.request.step_key()).await.check()
 }
@@ -188,7 +201,7 @@ async fn complete(
     let is_cancelled =
         Box::pin(Season::read(app, &season.id)).await?.value.is_cancelled(lead.event);
     let will_move = is_cancelled && !holds::was_taken_back(&lead);
-    let is_declined = app.fresh_attributes(RenewalRecord::of(lead.user)).await?.has(DECLINED);
+    let is_declined = Box::pin(subscription::read(app, season, &lead)).await?.is_declined;
     if has_parts(&lead) || will_move || (is_declined && lead.extras.buyer.is_some()) {
         return Ok(());
     }
@@ -199,14 +212,18 @@ async fn complete(
 
 impl OfferRenewals {
     /// Returns for each offer whether it is new, or its refusal.
-    pub(super) async fn perform(self, call: &Call) -> Result<Vec<Result<bool, Problem>>, Problem> {
+    pub(super) async fn perform(
+        self,
+        Sender { app, request, by }: Sender<'_>,
+    ) -> Result<Vec<Result<bool, Problem>>, Problem> {
         let (count, goal) = (self.offers.len(), operations::fingerprint(&self));
-        let mut outcome = operations::perform(&call.app, Origin::of(call), self.clone()).await?;
+        let origin = Origin { key: request.key(), by };
+        let mut outcome = operations::perform(app, origin, self.clone()).await?;
 
         // A repeat has only the offers that are still missing. The first attempt's outcome says nothing about those.
         if outcome.goal != goal && count > 0 {
-            let origin = Origin { key: call.request.for_part(goal).key(), by: call.caller.user };
-            outcome = operations::perform(&call.app, origin, self).await?;
+            let origin = Origin { key: request.for_part(goal).key(), by };
+            outcome = operations::perform(app, origin, self).await?;
         }
 
         let NotOffered { repeated, mut refused, .. } = outcome;
@@ -215,6 +232,39 @@ impl OfferRenewals {
             None => Ok(!repeated.contains(&position)),
         };
         Ok((0..count).map(outcome_of).collect())
+    }
+
+    /// Finishes the offers that an earlier attempt of a request has begun, and returns the rows that got one.
+    pub(super) async fn offered_rows(
+        Sender { app, request, .. }: Sender<'_>,
+        season: &str,
+    ) -> Result<BTreeSet<usize>, Problem> {
+        let earlier = operations::earlier::<Self>(app, subject_of(season), request.key(), 0).await;
+        Ok(unless_refused(earlier)?.flatten().map(|it| it.offered_rows).unwrap_or_default())
+    }
+
+    /// Refuses the offers of subscribers who have got a renewal since the check. No other offer runs beside this one.
+    async fn refuse_overtaken(
+        &self,
+        app: &App,
+        season: &Season,
+        not_offered: &mut NotOffered,
+    ) -> Result<(), Problem> {
+        let Some(checked_seq) = self.checked_seq else { return Ok(()) };
+        let claimants = Vec::from_iter(self.offers.iter().map(Offer::claimant));
+        let starts = [(EventId(self.date), checked_seq)];
+        let newer = Box::pin(OtherTickets::read_from(app, season, &claimants, &starts)).await?;
+
+        let mut rows = BTreeMap::new();
+        for (position, (offer, claimant)) in self.offers.iter().zip(claimants).enumerate() {
+            rows.insert(position, Row { claimant, guests: vec![UserId(offer.guest)] });
+        }
+        for (position, found) in newer.compare(&rows) {
+            if let Some(lead) = found.renewal {
+                not_offered.refused.insert(position, StoredRefusal::from(&already_offered(lead)));
+            }
+        }
+        Ok(())
     }
 
     async fn record_terms(&self, run: &Run, season: &Season) -> Result<(), Problem> {
@@ -265,7 +315,7 @@ impl OfferRenewals {
     async fn make(&self, run: &Run, season: &Season, offer: &Offer) -> Result<bool, Problem> {
         let app = &run.app.without_record();
 
-        // An earlier runner's lead may have been changed since, so its attributes must not be written again.
+        // An earlier runner's lead may have been changed since, so its subscription must not be written again.
         let first = season.dates.iter().find(|date| date.id.0 == self.date);
         let mut earlier = None;
         if let Some(first) = first.filter(|_| run.is_resumed) {
@@ -276,10 +326,10 @@ impl OfferRenewals {
         let (lead, is_new) = if let Some(lead) = earlier {
             (lead, true)
         } else {
-            Box::pin(offer.store_attributes(app, run, season)).await?;
             let (hold, key) = offer.lead_hold(season, season.next(), self.until_ms);
             let (date, hold) = ((season, season.next()), (hold, &offer.types[..]));
-            let held = Box::pin(holds::hold_date(app, date, hold, Principal::seller(run.by), key));
+            let (terms, by) = (offer.subscription(), Principal::seller(run.by));
+            let held = Box::pin(subscription::hold_lead(app, date, hold, &terms, by, key));
             let Answered { value: lead, at } = held.await?;
             (lead, at.first_index == 0)
         };
@@ -316,7 +366,7 @@ impl OfferRenewals {
 
         for (position, outcome) in outcomes {
             match outcome {
-                Ok(true) => {}
+                Ok(true) => _ = not_offered.offered_rows.insert(self.offers[position].row),
                 Ok(false) => _ = not_offered.repeated.insert(position),
                 Err(problem) => {
                     // Its other members can list many seats, and the state has room for 500 short refusals.
@@ -339,6 +389,7 @@ impl OfferRenewals {
                 return Next::refused_unless_outage(problem);
             }
             Box::pin(self.keep_seats(run, &season, &mut progress.not_offered)).await?;
+            Box::pin(self.refuse_overtaken(&run.app, &season, &mut progress.not_offered)).await?;
             progress.next = Some(0);
             return Ok(progress_at(0, count));
         };
@@ -360,11 +411,6 @@ impl OfferRenewals {
     }
 }
 
-fn progress_at(done: usize, total: usize) -> Next<NotOffered> {
-    let number = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
-    Next::Continue { done: number(done), total: number(total) }
-}
-
 /// Ends the interruption after an offer, unless renewals still wait for their move. Later batches may have yet to get
 /// their seats back, so the organiser resumes the sale.
 async fn leave_cancelled_date(run: &Run, id: &str) -> Result<(), Problem> {
@@ -375,9 +421,9 @@ async fn leave_cancelled_date(run: &Run, id: &str) -> Result<(), Problem> {
     }
 
     Box::pin(next_date::release_orphans(app, &run.request, &season)).await?;
-    let patch = Patch::default().set(key::RENEWAL_DATE, season.next().id);
-    let (patch, by) = (patch.set_flag(key::PAUSED, true), Principal::seller(run.by));
-    Ok(run.app.set_attributes(SeasonRecord::of(id), patch, by, run.request.step_key()).await?)
+    let date = season.next().id;
+    let pause = |facts: &mut SeasonFacts| (facts.renewal_date, facts.is_paused) = (Some(date), true);
+    Ok(Box::pin(facts::update(&run.app, id, Principal::seller(run.by), pause)).await?)
 }
 
 impl Goal for OfferRenewals {
@@ -393,7 +439,8 @@ impl Goal for OfferRenewals {
         self.organisation.map(OrganisationId)
     }
 
-    /// The kept seats go on sale at their time, so an offer can't wait. `adoption.rs` completes an interrupted one.
+    /// The kept seats go on sale at their time, so an offer can't wait. The season's migration completes an
+    /// interrupted one.
     fn waits_for_upgrade(&self) -> bool {
         false
     }

@@ -1,272 +1,368 @@
-//! Finds the season tickets that a subscriber has apart from the offers of their entry in a list.
+//! Finds the renewals and season tickets that the subscribers of a list have already.
 //!
-//! An offer is known by its reference, address and places. A subscriber who has bought at the desk, or whose renewal was
-//! changed, can be found only by the holder of a ticket.
+//! The key of an offer follows from its row's reference, holder and places, so a corrected row has another key. Its
+//! renewal is then found by the stored reference, or by its holder. One person may rightly have several, so each renewal
+//! stands for one row only, and the closest match counts first:
 //!
-//! The cluster has no index of holders, so a server reads all bookings of the next date. If they fill more than a page,
-//! the following batches continue that scan. The code handles these cases:
-//! - Another server offers or sells a ticket: its booking has a higher number than all that were read.
-//! - A ticket is paid after the scan has passed it: each batch reads those again that were in a checkout.
-//! - A ticket ends or changes, or a restore loses it: each batch reads the tickets of its own subscribers again.
-//! - A ticket gets another name or address: it is found under that once the scan has expired. A second offer to a single
-//!   subscriber does not wait for that.
+//! 1. The renewal was offered for this very row.
+//! 2. It has the row's places, and its reference or its holder.
+//! 3. It has the row's reference.
+//! 4. It has the row's holder, no reference tells them apart, and the row has had no offer of its own.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use rowlock_client::Error;
 use rowlock_client::key::normal_email;
-use rowlock_client::types::{BookingId, BookingState, Buyer, UserId};
-use rowlock_client::user_lists::LISTINGS_MAX;
-use rowlock_proto::shard::hash64;
+use rowlock_client::seasons::{SeasonBooking, SeasonDate, SeasonHoldFilter};
+use rowlock_client::types::{BookingId, BookingState, Buyer, EventId, UserId};
+use rowlock_proto::ErrorCode;
 
-use super::{CONCURRENT_RENEWALS_MAX, GENERATIONS_MAX, OfferOptions, Renewal};
-use crate::access::booking_pages::read_orders;
+use super::{CONCURRENT_OFFERS_MAX, dates_of_leads};
+use crate::access::find::optional;
 use crate::app::App;
-use crate::caches::renewal_scans::{HolderScan, SharedScan};
 use crate::seasons::Season;
-use crate::seasons::renewal_fate::{earliest_end_ms, may_be_same_name};
-use crate::seasons::subscribers::PAGE_BOOKINGS;
+use crate::seasons::records::subscription;
+use crate::seasons::renewal_fate::{Fate, earliest_end_ms, may_be_same_name};
 use crate::seasons::subscriptions::holder_of;
 
+/// The facts by which a row of a list and a ticket are compared.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Claimant {
+    pub(super) reference: String,
+    /// The email address, or without one the name.
+    pub(super) person: String,
+    pub(super) name: String,
+    pub(super) seats: Vec<u32>,
+    pub(super) standing: Vec<u32>,
+}
+
+pub(super) fn person_of(email: &str, name: &str) -> String {
+    if email.is_empty() { name.to_owned() } else { normal_email(email) }
+}
+
+impl Claimant {
+    fn has_same_reference(&self, other: &Self) -> bool {
+        !self.reference.is_empty() && self.reference == other.reference
+    }
+
+    fn has_same_holder(&self, other: &Self) -> bool {
+        !self.person.is_empty()
+            && self.person == other.person
+            && may_be_same_name(&self.name, &other.name)
+    }
+
+    fn has_same_places(&self, other: &Self) -> bool {
+        if self.seats.is_empty() && other.seats.is_empty() {
+            return self.standing == other.standing;
+        }
+        self.seats.iter().any(|seat| other.seats.contains(seat))
+    }
+
+    fn is_same_with_places(&self, other: &Self) -> bool {
+        (self.has_same_reference(other) || self.has_same_holder(other))
+            && self.has_same_places(other)
+    }
+
+    fn is_same_with_other_places(&self, other: &Self) -> bool {
+        self.has_same_holder(other) && (self.reference.is_empty() || other.reference.is_empty())
+    }
+}
+
+/// A row of a list, with the users that the leads of its own offers would have.
+#[derive(Debug)]
+pub(super) struct Row {
+    pub(super) claimant: Claimant,
+    pub(super) guests: Vec<UserId>,
+}
+
+/// A renewal in any state, or a season ticket that was paid.
 #[derive(Debug)]
 struct Ticket {
-    /// Its booking on the season's next date.
-    id: BookingId,
     lead: BookingId,
     user: UserId,
     created_ms: u64,
     is_renewal: bool,
-    name: String,
-    seats: Vec<u32>,
-    place_count: usize,
+    /// It is open or paid.
+    is_current: bool,
+    claimant: Claimant,
 }
 
 impl Ticket {
     /// True if it has a seat of the `ended` offer, or was bought with as many places since that ended.
     fn replaces(&self, ended: &StoredOrder, holder: &Buyer) -> bool {
         let Some(offered) = ended.ledger.season.as_deref() else { return false };
-        let shares_seat = self.seats.iter().any(|seat| offered.seats.contains(seat));
+        let Claimant { person, name, seats, standing, .. } = &self.claimant;
+        if !self.is_current || *person != person_of(&holder.email, &holder.name) {
+            return false;
+        }
+
+        let shares_seat = seats.iter().any(|seat| offered.seats.contains(seat));
         let is_bought_instead = !self.is_renewal
             && self.created_ms >= earliest_end_ms(ended)
-            && self.place_count >= offered.seats.len() + offered.standing.len()
-            && may_be_same_name(&self.name, &holder.name);
+            && seats.len() + standing.len() >= offered.seats.len() + offered.standing.len()
+            && may_be_same_name(name, &holder.name);
         let may_follow = self.is_renewal || self.created_ms >= ended.created_ms;
         (shares_seat && may_follow) || is_bought_instead
     }
 }
 
-type TicketsByPerson = BTreeMap<String, Vec<Ticket>>;
-
-/// The open renewals and paid season tickets of the season's next date.
-#[derive(Debug)]
-pub(super) struct OtherTickets {
-    scan: SharedScan,
-    /// Has an entry for each subscriber of the batch.
-    of_batch: TicketsByPerson,
+/// The result of comparing one row with the tickets.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Match {
+    /// The open or paid renewal that the row stands for, although it was offered with other details.
+    pub(super) renewal: Option<BookingId>,
+    /// A ticket under the row's address, or else its name, that stands for no row.
+    pub(super) other: Option<BookingId>,
 }
 
-fn person_of(holder: &Buyer) -> String {
-    if holder.email.is_empty() { holder.name.clone() } else { normal_email(&holder.email) }
+type Rule<'a> = &'a dyn Fn(&Row, &Claimant) -> bool;
+
+/// Returns the refusal of a row whose subscriber has this renewal.
+pub(super) fn already_offered(lead: BookingId) -> Problem {
+    let detail = format!(
+        "this subscriber already has the renewal {}; change the seats or the buyer of that order. For a further \
+         subscription, list both",
+        lead.reference()
+    );
+    Problem::new(ErrorCode::AlreadyExists, detail).with("bookingId", lead.to_string().into())
 }
 
+/// The persons and references to look for.
+#[derive(Debug, Default)]
+struct Wanted {
+    persons: BTreeSet<String>,
+    references: BTreeSet<String>,
+}
+
+impl Wanted {
+    fn of<'a>(claimants: impl Iterator<Item = &'a Claimant>) -> Self {
+        let mut wanted = Self::default();
+        for claimant in claimants {
+            wanted.persons.insert(claimant.person.clone());
+            wanted.references.insert(claimant.reference.clone());
+        }
+        wanted.persons.remove("");
+        wanted.references.remove("");
+        wanted
+    }
+
+    fn includes(&self, person: &str, reference: &str) -> bool {
+        self.persons.contains(person) || self.references.contains(reference)
+    }
+}
+
+/// True if a ticket is open or paid. Its lead may have lost its date, or have been refunded alone.
+async fn is_current(
+    app: &App,
+    season: &Season,
+    lead: &StoredOrder,
+    record: &SeasonDate,
+) -> Result<bool, Problem> {
+    match lead.state {
+        BookingState::Held
+        | BookingState::Paying
+        | BookingState::Capturing
+        | BookingState::Confirmed => Ok(true),
+        BookingState::Expired => Ok(false),
+        BookingState::Released => Ok(season.is_cancelled(lead.event)
+            && Box::pin(Fate::of(app, season, lead, record)).await? == Fate::Waiting),
+        BookingState::RefundDue | BookingState::Refunded => {
+            for &part in record.parts.iter().rev() {
+                let part = optional(app.inventory.booking(part).await)?;
+                if part.is_some_and(|part| part.value.state == BookingState::Confirmed) {
+                    return Ok(true);
+                }
+            }
+            Ok(false)
+        }
+    }
+}
+
+/// Returns the ticket of a lead, if it is wanted. The cluster returns too many of those that it can't compare.
 async fn read_ticket(
     app: &App,
     season: &Season,
-    order: &StoredOrder,
-) -> Result<Option<(String, Ticket)>, Error> {
-    let record = order.ledger.season.as_deref().filter(|it| it.season == season.id);
-    let Some(record) = record else { return Ok(None) };
-    let holder = if record.renewal && order.state.owns_seats() {
-        order.extras.buyer.as_deref().cloned().unwrap_or_default()
-    } else if order.state == BookingState::Confirmed {
-        Box::pin(holder_of(app, order)).await?
-    } else {
+    wanted: &Wanted,
+    found: &SeasonBooking,
+) -> Result<Option<Ticket>, Problem> {
+    let lead = &found.order;
+    let Some(record) = lead.ledger.season.as_deref() else { return Ok(None) };
+
+    // Anybody can enter another's address for a hold, so only the payment makes it theirs.
+    let was_paid = lead.state.was_sold() || lead.state == BookingState::RefundDue;
+    if !record.renewal && !was_paid {
         return Ok(None);
-    };
+    }
 
-    let ticket = Ticket {
-        id: order.id,
-        lead: record.lead.unwrap_or(order.id),
-        user: order.user,
-        created_ms: order.created_ms,
+    let holder = Box::pin(holder_of(app, lead)).await?;
+    let person = person_of(&holder.email, &holder.name);
+
+    // The reference of a lead without a record costs a query.
+    let mut reference = String::new();
+    if record.renewal && (wanted.persons.contains(&person) || !wanted.references.is_empty()) {
+        reference = Box::pin(subscription::of(app, season, found)).await?.reference;
+    }
+    if !wanted.includes(&person, &reference) {
+        return Ok(None);
+    }
+
+    let (seats, standing) = (record.seats.clone(), record.standing.clone());
+    Ok(Some(Ticket {
+        lead: lead.id,
+        user: lead.user,
+        created_ms: lead.created_ms,
         is_renewal: record.renewal,
-        name: holder.name.clone(),
-        seats: record.seats.clone(),
-        place_count: record.seats.len() + record.standing.len(),
+        is_current: Box::pin(is_current(app, season, lead, record)).await?,
+        claimant: Claimant { reference, person, name: holder.name, seats, standing },
+    }))
+}
+
+/// Returns the leads of a date after the booking `after_seq` that may belong to these persons or references.
+pub(super) async fn leads_of(
+    app: &App,
+    season: &Season,
+    (date, after_seq): (EventId, u32),
+    persons: Vec<String>,
+) -> Result<Vec<SeasonBooking>, Problem> {
+    // Without persons, the filter would select everybody.
+    let mut next = (!persons.is_empty()).then_some(after_seq);
+    let filter = SeasonHoldFilter {
+        season: season.id.clone(),
+        only_leads: true,
+        persons,
+        ..SeasonHoldFilter::default()
     };
-    let person = person_of(&holder);
-    Ok((!person.is_empty()).then_some((person, ticket)))
-}
 
-async fn read_tickets(
-    app: &App,
-    season: &Season,
-    orders: &[StoredOrder],
-) -> Result<Vec<(String, Ticket)>, Error> {
-    let reads = Vec::from_iter(orders.iter().map(|order| read_ticket(app, season, order)));
-    let found: Vec<_> = stream::iter(reads).buffered(CONCURRENT_RENEWALS_MAX).try_collect().await?;
-    Ok(found.into_iter().flatten().collect())
-}
-
-/// All bookings must be of one date.
-async fn read_by_id(app: &App, ids: &[BookingId]) -> Result<Vec<StoredOrder>, Error> {
-    let mut orders = Vec::new();
-    for chunk in ids.chunks(LISTINGS_MAX) {
-        orders.extend(Box::pin(app.inventory.orders_by_id(chunk)).await?.value);
+    let mut leads = Vec::new();
+    while let Some(after) = next {
+        let mut page;
+        (page, next) = Box::pin(app.inventory.season_holds(date, &filter, after, 0)).await?.value;
+        leads.append(&mut page);
     }
-    Ok(orders)
+    Ok(leads)
 }
 
-fn is_in_checkout(season: &Season, order: &StoredOrder) -> bool {
-    let is_unpaid = order.state.owns_seats() && !order.state.was_sold();
-    is_unpaid
-        && order.ledger.season.as_ref().is_some_and(|it| it.season == season.id && !it.renewal)
-}
-
-/// Adds bookings to a scan, with the `tickets` that are among them.
-fn add_to_scan(
-    scan: &mut HolderScan,
-    season: &Season,
-    orders: &[StoredOrder],
-    tickets: &[(String, Ticket)],
-) {
-    for (person, ticket) in tickets {
-        scan.by_holder.entry(hash64(person.as_bytes())).or_default().push(ticket.id);
-    }
-    let unpaid = orders.iter().filter(|order| is_in_checkout(season, order));
-    scan.in_checkout.extend(unpaid.map(|order| order.id));
-}
-
-/// Brings a scan up to date. Each step changes it only after all its reads, so a failure leaves no gap.
-async fn continue_scan(app: &App, season: &Season, scan: &mut HolderScan) -> Result<(), Error> {
-    let checkouts = read_by_id(app, &scan.in_checkout).await?;
-    let paid = Box::pin(read_tickets(app, season, &checkouts)).await?;
-    scan.in_checkout.clear();
-    add_to_scan(scan, season, &checkouts, &paid);
-
-    loop {
-        let (orders, next) =
-            read_orders(app, season.next().id, scan.last_seq, PAGE_BOOKINGS).await?;
-        let tickets = Box::pin(read_tickets(app, season, &orders)).await?;
-
-        add_to_scan(scan, season, &orders, &tickets);
-        scan.booking_count += orders.len();
-        if let Some(last) = orders.last() {
-            scan.last_seq = last.id.locator().seq();
-        }
-        if next.is_none() {
-            return Ok(());
-        }
-    }
-}
-
-/// Returns the scan of an earlier batch, unless a new one costs no more than a page.
-async fn scan_to_continue(app: &App, season: &Season) -> Option<SharedScan> {
-    let scan = app.renewal_scans.holders(&season.id, season.next().id)?;
-    let is_long = scan.lock().await.booking_count >= PAGE_BOOKINGS as usize;
-    is_long.then_some(scan)
-}
-
-/// Returns the tickets of each person, as they are now.
-async fn read_for_persons(
-    app: &App,
-    season: &Season,
-    scan: &SharedScan,
-    persons: BTreeSet<String>,
-) -> Result<TicketsByPerson, Error> {
-    let mut ids = Vec::new();
-    let scanned = scan.lock().await;
-    for person in &persons {
-        if let Some(known) = scanned.by_holder.get(&hash64(person.as_bytes())) {
-            ids.extend_from_slice(known);
-        }
-    }
-    drop(scanned);
-
-    let orders = read_by_id(app, &ids).await?;
-    let tickets = Box::pin(read_tickets(app, season, &orders)).await?;
-
-    let mut by_person: TicketsByPerson =
-        persons.into_iter().map(|person| (person, Vec::new())).collect();
-    for (person, ticket) in tickets {
-        if let Some(own) = by_person.get_mut(&person) {
-            own.push(ticket);
-        }
-    }
-    Ok(by_person)
+/// The tickets that have the person or the reference of some rows.
+#[derive(Debug, Default)]
+pub(super) struct OtherTickets {
+    wanted: Wanted,
+    tickets: Vec<Ticket>,
+    /// Any ticket of these rows that is held on the season's next date later has a higher sequence number.
+    pub(super) last_seq: u32,
 }
 
 impl OtherTickets {
     pub(super) async fn read(
         app: &App,
         season: &Season,
-        batch: &[Result<Renewal, Problem>],
-        options: OfferOptions,
-    ) -> Result<Self, Error> {
-        // Staff may have corrected this subscriber's address a moment ago.
-        let is_single_second_offer = options.again && batch.len() == 1;
-        let earlier = scan_to_continue(app, season).await.filter(|_| !is_single_second_offer);
-        let scan = earlier
-            .unwrap_or_else(|| app.renewal_scans.begin_holders(&season.id, season.next().id));
-
-        let mut locked = scan.lock().await;
-        Box::pin(continue_scan(app, season, &mut locked)).await?;
-        drop(locked);
-
-        let persons: BTreeSet<String> =
-            batch.iter().flatten().filter_map(|it| it.hold.buyer.as_ref()).map(person_of).collect();
-        let of_batch = Box::pin(read_for_persons(app, season, &scan, persons)).await?;
-        Ok(Self { scan, of_batch })
+        claimants: &[Claimant],
+    ) -> Result<Self, Problem> {
+        let starts = Vec::from_iter(dates_of_leads(season).into_iter().map(|date| (date, 0)));
+        Box::pin(Self::read_from(app, season, claimants, &starts)).await
     }
 
-    /// Returns the tickets of a subscriber of the batch.
-    fn of(&self, holder: Option<&Buyer>) -> &[Ticket] {
-        let found = holder.and_then(|holder| self.of_batch.get(&person_of(holder)));
-        found.map(Vec::as_slice).unwrap_or_default()
+    /// Reads the leads of each date in `starts` that follow the booking with the given sequence number.
+    pub(super) async fn read_from(
+        app: &App,
+        season: &Season,
+        claimants: &[Claimant],
+        starts: &[(EventId, u32)],
+    ) -> Result<Self, Problem> {
+        let wanted = Wanted::of(claimants.iter());
+        let persons = Vec::from_iter(wanted.persons.union(&wanted.references).cloned());
+
+        let (mut tickets, mut last_seq) = (Vec::new(), 0);
+        for &start in starts {
+            let leads = Box::pin(leads_of(app, season, start, persons.clone())).await?;
+            last_seq = leads.last().map_or(0, |lead| lead.order.id.locator().seq());
+
+            let reads =
+                Vec::from_iter(leads.iter().map(|it| read_ticket(app, season, &wanted, it)));
+            let found: Vec<_> =
+                stream::iter(reads).buffered(CONCURRENT_OFFERS_MAX).try_collect().await?;
+            tickets.extend(found.into_iter().flatten());
+        }
+        Ok(Self { wanted, tickets, last_seq })
     }
 
-    /// True if the subscriber has a seat of the `ended` offer again, or has bought as many places since it ended.
+    pub(super) const fn is_empty(&self) -> bool {
+        self.tickets.is_empty()
+    }
+
+    /// Returns a test of whether a row with a person and a reference may stand for one of the tickets.
+    pub(super) fn concern(&self) -> impl Fn(&str, &str) -> bool + use<> {
+        let held = Wanted::of(self.tickets.iter().map(|ticket| &ticket.claimant));
+        move |person, reference| held.includes(person, reference)
+    }
+
+    /// True if the `listed` subscriber has a seat of the `ended` offer again, or has bought as many places since it ended.
     pub(super) async fn replace(
         &self,
         app: &App,
         season: &Season,
-        renewal: &Renewal,
+        listed: Option<&Buyer>,
         ended: &StoredOrder,
-    ) -> Result<bool, Error> {
-        if let Some(listed) = renewal.hold.buyer.as_ref()
-            && self.of(Some(listed)).iter().any(|ticket| ticket.replaces(ended, listed))
-        {
+    ) -> Result<bool, Problem> {
+        let is_replaced = |found: &Self, holder: &Buyer| {
+            found.tickets.iter().any(|ticket| ticket.replaces(ended, holder))
+        };
+        if listed.is_some_and(|listed| is_replaced(self, listed)) {
             return Ok(true);
         }
 
         // The offer's address may have been corrected to one that the batch does not name.
         let Some(corrected) = ended.extras.buyer.as_deref() else { return Ok(false) };
-        let person = person_of(corrected);
-        if let Some(tickets) = self.of_batch.get(&person) {
-            return Ok(tickets.iter().any(|ticket| ticket.replaces(ended, corrected)));
+        let person = person_of(&corrected.email, &corrected.name);
+        if self.wanted.persons.contains(&person) {
+            return Ok(is_replaced(self, corrected));
         }
 
-        let persons = BTreeSet::from([person]);
-        let found = Box::pin(read_for_persons(app, season, &self.scan, persons)).await?;
-        Ok(found.values().flatten().any(|ticket| ticket.replaces(ended, corrected)))
+        let claimants = [Claimant { person, ..Claimant::default() }];
+        let found = Box::pin(Self::read(app, season, &claimants)).await?;
+        Ok(is_replaced(&found, corrected))
     }
 
-    /// Returns for each entry of a batch a ticket of its subscriber that stems from no entry. One person may rightly have
-    /// several.
-    pub(super) fn unexplained(&self, batch: &[Result<Renewal, Problem>]) -> Vec<Option<BookingId>> {
-        let tickets_of = |entry: &Renewal| self.of(entry.hold.buyer.as_ref());
-        let mut explained = BTreeSet::new();
-        for entry in batch.iter().flatten().filter(|entry| !tickets_of(entry).is_empty()) {
-            explained.extend((0..GENERATIONS_MAX).map(|it| entry.lead_hold(it).0.user));
+    /// Compares rows with the tickets. Both the rows and their matches go by their positions in the list.
+    pub(super) fn compare(&self, rows: &BTreeMap<usize, Row>) -> BTreeMap<usize, Match> {
+        let (current, ended): (Vec<&Ticket>, Vec<&Ticket>) =
+            self.tickets.iter().partition(|ticket| ticket.is_current);
+        let users: BTreeSet<UserId> = current.iter().map(|ticket| ticket.user).collect();
+        let is_explained = |row: &Row| row.guests.iter().any(|guest| users.contains(guest));
+
+        let own_guests: BTreeSet<&UserId> = rows.values().flat_map(|row| &row.guests).collect();
+        let mut unexplained = current;
+        unexplained.retain(|ticket| !own_guests.contains(&ticket.user));
+
+        let had_own_offer = |row: &Row| {
+            ended.iter().any(|ticket| {
+                row.guests.contains(&ticket.user)
+                    || row.claimant.is_same_with_places(&ticket.claimant)
+            })
+        };
+        let rules: [Rule<'_>; 3] = [
+            &|row, held| row.claimant.is_same_with_places(held),
+            &|row, held| row.claimant.has_same_reference(held),
+            &|row, held| row.claimant.is_same_with_other_places(held) && !had_own_offer(row),
+        ];
+
+        let mut matches = vec![Match::default(); rows.len()];
+        for rule in rules {
+            for (row, found) in rows.values().zip(&mut matches) {
+                if found.renewal.is_some() || is_explained(row) {
+                    continue;
+                }
+                let fits = |ticket: &&Ticket| ticket.is_renewal && rule(row, &ticket.claimant);
+                found.renewal = unexplained.iter().position(fits).map(|at| unexplained.remove(at).lead);
+            }
         }
 
-        let other_of = |entry: &Result<Renewal, Problem>| {
-            let tickets = tickets_of(entry.as_ref().ok()?);
-            tickets.iter().find(|it| !explained.contains(&it.user)).map(|it| it.lead)
-        };
-        batch.iter().map(other_of).collect()
+        for (row, found) in rows.values().zip(&mut matches) {
+            let person = &row.claimant.person;
+            let other = unexplained.iter().find(|ticket| ticket.claimant.person == *person);
+            found.other = other.filter(|_| !person.is_empty()).map(|ticket| ticket.lead);
+        }
+        rows.keys().copied().zip(matches).collect()
     }
 }

@@ -6,13 +6,11 @@
 
 use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
-use rowlock_client::Error;
 
 use super::has_ended;
-use crate::access::booking_pages::read_orders;
+use super::other_tickets::leads_of;
 use crate::app::App;
 use crate::auth::orders::all_bookings_of_address;
-use crate::seasons::subscribers::PAGE_BOOKINGS;
 use crate::seasons::subscriptions::holder_of;
 use crate::seasons::{Season, table};
 
@@ -21,22 +19,22 @@ fn is_ended_offer(order: &StoredOrder) -> bool {
     has_ended(order) && record.is_some_and(|it| it.renewal && it.lead.is_none())
 }
 
-/// Returns the ended offers to a subscriber who has no email address. The cluster has no index of names.
-async fn offers_to_name(app: &App, season: &Season, name: &str) -> Result<Vec<StoredOrder>, Error> {
+/// Returns the ended offers to a subscriber who has no email address.
+async fn offers_to_name(
+    app: &App,
+    season: &Season,
+    name: &str,
+) -> Result<Vec<StoredOrder>, Problem> {
     let mut offers = Vec::new();
-    for date in table::dates_to_read(season) {
-        let mut next = Some(0);
-        while let Some(after) = next {
-            let mut orders;
-            (orders, next) = read_orders(app, date.id, after, PAGE_BOOKINGS).await?;
-            orders.retain(|order| {
-                let buyer = order.extras.buyer.as_deref();
-                is_ended_offer(order)
-                    && buyer.is_some_and(|it| it.email.is_empty() && it.name == name)
-            });
-            offers.append(&mut orders);
-        }
+    for date in &season.dates {
+        let leads = Box::pin(leads_of(app, season, (date.id, 0), vec![name.to_owned()])).await?;
+        offers.extend(leads.into_iter().map(|lead| lead.order));
     }
+
+    offers.retain(|order| {
+        let buyer = order.extras.buyer.as_deref();
+        is_ended_offer(order) && buyer.is_some_and(|it| it.email.is_empty() && it.name == name)
+    });
     Ok(offers)
 }
 
