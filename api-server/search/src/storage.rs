@@ -50,8 +50,6 @@ pub(crate) struct Storage {
     pub(crate) identity: Identity,
     /// Feed positions of the last commit.
     pub(crate) positions: Vec<Option<u64>>,
-    /// True until the files of a failed commit are deleted.
-    has_failed_commit: bool,
     /// True if the last commit is gone or damaged, so that no later one can succeed.
     pub(crate) is_lost: bool,
 }
@@ -143,15 +141,7 @@ impl Storage {
     fn of(index: Index, identity: Identity, is_persistent: bool) -> tantivy::Result<Self> {
         let reader = index.reader_builder().reload_policy(ReloadPolicy::Manual).try_into()?;
         let positions = (0..identity.shards).map(|_| None).collect();
-        let mut storage = Self {
-            index,
-            writer: None,
-            reader,
-            identity,
-            positions,
-            has_failed_commit: false,
-            is_lost: false,
-        };
+        let mut storage = Self { index, writer: None, reader, identity, positions, is_lost: false };
         if is_persistent {
             // Creating the writer also locks the directory.
             storage.writer()?;
@@ -172,11 +162,9 @@ impl Storage {
                 let mut merges = LogMergePolicy::default();
                 merges.set_del_docs_ratio_before_merge(DELETED_MAX);
                 writer.set_merge_policy(Box::new(merges));
-                if self.has_failed_commit {
-                    // Its files take up space, and have names that the next commit needs.
-                    writer.garbage_collect_files().wait()?;
-                    self.has_failed_commit = false;
-                }
+
+                // A commit that failed or was killed has left files, with names that the next commit needs.
+                writer.garbage_collect_files().wait()?;
                 writer
             }
         };
@@ -211,7 +199,6 @@ impl Storage {
     /// Returns to the last commit. A writer is unusable after an error, so the next write makes a new one.
     pub(crate) fn roll_back(&mut self, error: &TantivyError) {
         self.writer = None;
-        self.has_failed_commit = true;
         self.is_lost = is_damage(error) || !Index::exists(self.index.directory()).unwrap_or(false);
     }
 

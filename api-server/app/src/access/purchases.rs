@@ -20,6 +20,30 @@ use crate::identity::caller::Caller;
 /// its event, so are the others.
 pub fn of(app: &App, order: StoredOrder) -> BoxFuture<'_, Result<Purchase, Error>> {
     let with_events = order.related.is_some();
+    complete(order, move |wanted| read_member(app, wanted, with_events).boxed())
+}
+
+/// Like [`of`], but fails soon if another date's shard does not answer, so that other orders' emails don't wait behind it.
+pub(crate) fn unless_silent(
+    app: &App,
+    order: StoredOrder,
+) -> BoxFuture<'_, Result<Purchase, Error>> {
+    let with_events = order.related.is_some();
+    complete(order, move |wanted| {
+        let slot = match wanted {
+            Wanted::Id(id) => id.slot(),
+            Wanted::Reference { reference, .. } => reference.0.slot(),
+        };
+        let reading = read_member(app, wanted, with_events).boxed();
+        app.silent_shards.read(app.inventory.shard_of(slot), reading).boxed()
+    })
+}
+
+/// Reads the other bookings of an order's purchase with `read_one`.
+fn complete<'a>(
+    order: StoredOrder,
+    read_one: impl Fn(Wanted) -> BoxFuture<'a, Result<Option<StoredOrder>, Error>> + Send + Sync + 'a,
+) -> BoxFuture<'a, Result<Purchase, Error>> {
     let mut walk = Walk::new(order);
 
     Box::pin(async move {
@@ -29,10 +53,7 @@ pub fn of(app: &App, order: StoredOrder) -> BoxFuture<'_, Result<Purchase, Error
                 Progress::Needs(needed) => needed,
             };
 
-            let reads: Vec<_> = needed
-                .iter()
-                .map(|&wanted| read_member(app, wanted, with_events).boxed())
-                .collect();
+            let reads: Vec<_> = needed.iter().copied().map(&read_one).collect();
             for (wanted, order) in needed.into_iter().zip(try_join_all(reads).await?) {
                 walk.supply(wanted, order);
             }

@@ -6,12 +6,15 @@
 //!
 //! This module handles these races:
 //! - The number changes while SMS is enabled: SMS is disabled until the new number is verified.
+//! - A server dies during a change: the next change finishes that one first, so that it can't be overwritten.
 //! - The number changes while SMS is being enabled: the request that finishes last reads the number again, and disables
 //!   SMS.
 
 use api_base::problem::Problem;
 use api_base::sms::{self, Sms, to_e164};
 use api_base::time;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use rowlock_client::types::{UserId, UserPatch};
 use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
@@ -20,7 +23,7 @@ use super::emails::{self, Change};
 use super::person::{check_name, check_phone};
 use crate::app::{App, Call};
 use crate::limits::rate_limit::{self, Policy};
-use crate::operations::{self, Origin, Run, ShortChange, Subject};
+use crate::operations::{self, Goal, Next, Origin, Run, Subject};
 
 const MINUTE_MS: u64 = 60_000;
 /// Lifetime of a code.
@@ -101,6 +104,8 @@ pub async fn update_user(
     check_name("firstName", patch.first_name.as_deref().unwrap_or(""))?;
     check_name("lastName", patch.last_name.as_deref().unwrap_or(""))?;
     check_phone(patch.phone.as_deref().unwrap_or(""))?;
+
+    operations::settle(app, caller.user.into()).await?;
     let user = app.inventory.user(caller.user).await?.value;
     let before = to_e164(&user.user.phone);
     let after = patch.phone.as_deref().map_or_else(|| before.clone(), to_e164);
@@ -120,11 +125,11 @@ pub async fn update_user(
 
     let sms = match after {
         Some(number) if switch_on => SmsSetting::OnFor(number),
-        _ if number_changed || wants_sms == Some(false) => SmsSetting::Off,
+        _ if wants_sms == Some(false) => SmsSetting::Off,
         _ => SmsSetting::Unchanged,
     };
     let UserPatch { first_name, last_name, phone, .. } = patch;
-    let goal = UpdateProfile { user: user.id.0, first_name, last_name, phone, number_changed, sms };
+    let goal = UpdateProfile { user: user.id.0, first_name, last_name, phone, sms };
     operations::perform(app, Origin::of(call), goal).await
 }
 
@@ -134,7 +139,6 @@ pub(crate) struct UpdateProfile {
     first_name: Option<String>,
     last_name: Option<String>,
     phone: Option<String>,
-    number_changed: bool,
     sms: SmsSetting,
 }
 
@@ -146,25 +150,74 @@ enum SmsSetting {
     OnFor(String),
 }
 
-impl ShortChange for UpdateProfile {
-    const NAME: &'static str = "update-profile";
-    const ANNOUNCES: bool = false;
+#[derive(Clone, Copy, Default, Deserialize, Serialize)]
+pub(crate) enum Phase {
+    #[default]
+    Checking,
+    Changing {
+        number_changed: bool,
+    },
+}
 
-    fn record(&self) -> Subject {
+impl Goal for UpdateProfile {
+    const KIND: &'static str = "update-profile";
+    type State = Phase;
+    type Outcome = ();
+
+    fn subject(&self) -> Subject {
         UserId(self.user).into()
     }
 
-    async fn change(&self, Run { app, key, request, .. }: &Run) -> Result<(), Problem> {
-        let user = UserId(self.user);
+    fn waits_for_upgrade(&self) -> bool {
+        false
+    }
+
+    fn advance<'a>(
+        &'a self,
+        phase: &'a mut Phase,
+        run: &'a Run,
+    ) -> BoxFuture<'a, Result<Next<()>, Problem>> {
+        let step = async move {
+            let Phase::Changing { number_changed } = *phase else {
+                return Box::pin(self.check(phase, run)).await;
+            };
+            let changed = Box::pin(self.change(run, number_changed)).await;
+            changed.map(Next::Finished).or_else(Next::refused_unless_outage)
+        };
+        step.boxed()
+    }
+}
+
+impl UpdateProfile {
+    /// Compares the number with the one that the user has now, and alerts them if it differs.
+    async fn check(&self, phase: &mut Phase, run: &Run) -> Result<Next<()>, Problem> {
+        let (app, user) = (&run.app, UserId(self.user));
+        let before = match app.inventory.user(user).await {
+            Ok(found) => to_e164(&found.value.user.phone),
+            Err(error) => return Next::refused_unless_outage(error.into()),
+        };
+        let number_changed = self.phone.as_deref().is_some_and(|phone| to_e164(phone) != before);
+
+        // The alert goes first: before the upgrade is finalised, a repeat after the change would tell nobody. If it can't
+        // be queued, waiting would hold up the user's other changes.
+        if number_changed {
+            let alert = emails::send_change_alert(app, user, Change::PhoneChanged);
+            if let Err(problem) = emails::with_stable_ids(run.key, alert).await {
+                return Ok(Next::Refused(problem));
+            }
+        }
+
+        *phase = Phase::Changing { number_changed };
+        Ok(Next::Continue { done: 1, total: 2 })
+    }
+
+    async fn change(&self, run: &Run, number_changed: bool) -> Result<(), Problem> {
+        let (Run { app, request, .. }, user) = (run, UserId(self.user));
 
         // SMS is disabled before the number changes, so that no message ever goes to an unverified number. This is done
         // even if SMS was off, since another request may have enabled it meanwhile.
-        if self.number_changed {
+        if number_changed {
             app.inventory.set_texts(user, false).await?;
-
-            // The alert goes first: before the upgrade is finalised, a repeat after the change would tell nobody.
-            let alert = emails::send_change_alert(app, user, Change::PhoneChanged);
-            emails::with_stable_ids(*key, alert).await?;
         }
 
         let patch = UserPatch {
@@ -178,7 +231,7 @@ impl ShortChange for UpdateProfile {
         // The journal would take a second switch to off for a repeat of the first, and skip it.
         let unrecorded = app.without_record_unless_replay();
         let stays_on = match &self.sms {
-            SmsSetting::Unchanged => true,
+            SmsSetting::Unchanged => !number_changed,
             SmsSetting::Off => false,
             SmsSetting::OnFor(number) => {
                 app.inventory.set_texts(user, true).await?;

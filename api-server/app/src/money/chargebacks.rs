@@ -31,7 +31,7 @@ use crate::money::payment::refunds::{
 };
 use crate::money::payment::unfinished::settled_purchase;
 use crate::money::payment::unmatched::{self, List};
-use crate::operations::{self, Goal, Next, Origin, Run, Subject};
+use crate::operations::{self, Goal, Next, Origin, Run, ShortChange, Subject};
 use crate::purchase;
 
 /// Limit of the readings from which one chargeback is spread. Only concurrent changes need more than one.
@@ -290,47 +290,36 @@ pub(crate) struct ReverseChargeback {
     reference: String,
 }
 
-impl Goal for ReverseChargeback {
-    const KIND: &'static str = "reverse-chargeback";
-    type State = ();
-    type Outcome = ();
+impl ShortChange for ReverseChargeback {
+    const NAME: &'static str = "reverse-chargeback";
+    const IS_EXCLUSIVE: bool = true;
+    /// The feed has the reversal, and so the emails.
+    const ANNOUNCES: bool = false;
 
-    fn subject(&self) -> Subject {
+    fn record(&self) -> Subject {
         self.target.subject()
     }
 
-    fn organisation(&self) -> Option<OrganisationId> {
+    fn desk(&self) -> Option<OrganisationId> {
         self.target.organisation()
     }
 
-    fn fingerprint(&self) -> u64 {
+    fn input(&self) -> u64 {
         operations::fingerprint(&self.reference)
     }
 
-    fn waits_for_upgrade(&self) -> bool {
-        false
-    }
+    async fn change(&self, run: &Run) -> Result<(), Problem> {
+        let (app, id) = (&run.app.without_record(), self.target.booking());
+        let purchase = read(app, id).await?;
 
-    fn advance<'a>(
-        &'a self,
-        _state: &'a mut (),
-        run: &'a Run,
-    ) -> BoxFuture<'a, Result<Next<()>, Problem>> {
-        let step = async move {
-            let (app, id) = (&run.app.without_record(), self.target.booking());
-            let purchase = read(app, id).await?;
+        // Only an unknown reference is refused, and so before anything has changed.
+        let change = purchase.reverse_chargeback(&self.reference, Principal::seller(run.by));
+        if let Some((_, error)) = purchase::apply(app, change, run.key).await.failure {
+            return Err(Problem::of_booking(error, purchase.named()));
+        }
 
-            // Only an unknown reference is refused, and so before anything has changed.
-            let change = purchase.reverse_chargeback(&self.reference, Principal::seller(run.by));
-            if let Some((_, error)) = purchase::apply(app, change, run.key).await.failure {
-                return Next::refused_unless_outage(Problem::of_booking(error, purchase.named()));
-            }
-
-            // A shift may have begun since the first reading.
-            let purchase = purchases::read(app, id).await?;
-            Box::pin(chargeback_shifts::send_all(app, purchase)).await?;
-            Ok(Next::Finished(()))
-        };
-        step.boxed()
+        // A shift may have begun since the first reading.
+        let purchase = purchases::read(app, id).await?;
+        Ok(Box::pin(chargeback_shifts::send_all(app, purchase)).await?)
     }
 }

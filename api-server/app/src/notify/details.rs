@@ -7,6 +7,7 @@ use api_domain::owner::{Owner, StoredOrder, buyer_email};
 use api_domain::purchase::has_links;
 use api_domain::ticket::{Action, Ticket};
 use rowlock_client::Error;
+use rowlock_client::people::UserKind;
 use rowlock_client::types::{BookingReference, BookingState, Event, EventState, UserId};
 
 use super::none_if_missing;
@@ -29,8 +30,8 @@ pub struct Details {
     pub(super) other_users: Vec<UserId>,
     /// Says whether the buyer of a cancelled or refunded date keeps valid access to the coming dates.
     pub(super) kept: Option<Kept>,
-    /// True if the chargebacks of other dates were deducted from the refund just now.
-    pub(super) is_refund_deducted: bool,
+    /// True if the chargebacks of other dates may still lower the refund.
+    pub(super) is_amount_open: bool,
     /// The places that transfers could not give new codes, because their visitors have stepped out.
     pub(super) stepped_out: Vec<u32>,
 }
@@ -99,7 +100,7 @@ async fn stepped_out(app: &App, order: &StoredOrder) -> Result<Vec<u32>, Error> 
 }
 
 async fn kept(app: &App, cancelled: &StoredOrder) -> Result<Option<Kept>, Error> {
-    let purchase = purchases::of(app, cancelled.clone()).await?;
+    let purchase = purchases::unless_silent(app, cancelled.clone()).await?;
 
     let mut kept = None;
     for order in purchase.buyers_dates().collect::<Vec<_>>() {
@@ -128,6 +129,10 @@ async fn sender(app: &App, order: &StoredOrder, by: UserId) -> Result<Option<Str
             let Some(person) = none_if_missing(app.inventory.person(by).await)? else {
                 return Ok(None);
             };
+            // A friend can't send a ticket on, so its sender has taken it back.
+            if matches!(person.kind, UserKind::Friend { .. }) {
+                return Ok(None);
+            }
             let user = &person.entry.user;
             (format!("{} {}", user.first_name, user.last_name), person.address().to_owned())
         }

@@ -23,6 +23,8 @@
 //!   so an email has only codes that were its recipient's at that moment.
 //! - A refund is slow or fails: the email of a cancellation or a move promises it at once, and never waits for it. A
 //!   second email follows only if it is paid late, or by somebody else.
+//! - The shard of a purchase's other date is down: an email about a refund names no amount, and one about a chargeback
+//!   waits in the queue.
 //! - A mailing to 20,000 people is under way: tickets overtake it in `lanes`.
 
 pub mod announcements;

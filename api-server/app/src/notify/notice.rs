@@ -10,14 +10,14 @@ use rowlock_client::Error;
 use rowlock_client::people::UserKind;
 use rowlock_client::types::{BookingId, Event, EventId, UserId};
 use rowlock_facts::attributes::keys;
-use rowlock_facts::attributes::names::{RenewalRecord, SeasonRecord};
+use rowlock_facts::attributes::names::SeasonRecord;
 use serde::{Deserialize, Serialize};
 
 use super::combined::{dates_with_tickets, have_one_buyer};
 use super::details::Details;
 use super::moves::OldOrder;
 use super::people::{Person, PersonsDate};
-use super::purchases::{DisputedDates, deduct_chargebacks};
+use super::purchases::{Deduction, DisputedDates};
 use super::templates::{Notification, combined_email, renewal_email, season_email};
 use super::ticket_change::{StoredUser, TicketChange};
 use super::trigger::{News, Reschedule, Trigger};
@@ -32,6 +32,7 @@ use crate::money::bill::Bill;
 use crate::seasons::cards;
 use crate::seasons::cards::SeasonCards;
 use crate::seasons::holds::{is_open_renewal, offered_terms};
+use crate::seasons::records::subscription;
 use crate::seasons::singles;
 use crate::tickets::printed::Printer;
 use crate::tickets::season_cards;
@@ -272,8 +273,8 @@ impl Notice {
 
         let Self { trigger, recipient, by, .. } = *self;
         let trigger = trigger.once_paid(order);
-        let deducted = Box::pin(deduct_chargebacks(app, order, trigger)).await;
-        let is_refund_deducted = deducted.is_some();
+        let Deduction { order: deducted, is_amount_open } =
+            Box::pin(Deduction::make(app, order, trigger)).await;
         let order = deducted.as_deref().unwrap_or(order);
 
         let (to, can_sign_in) = self.address(app, order).await?;
@@ -335,7 +336,7 @@ impl Notice {
             Box::pin(Details::read(app, (order, event), (trigger, by), (recipient, &to))).await?;
         let other_dates = other_dates.into_iter().map(|date| date.event).collect();
         let details = Details { other_dates, other_users: person.other_users, ..details };
-        let details = Details { is_refund_deducted, ..details };
+        let details = Details { is_amount_open, ..details };
         let bill = Bill::of_printer(app, &printer).await;
         let language = order_language(app, event, order, attributes_of(order)).await;
         let (renderer, app, order) = (app, app.clone(), order.clone());
@@ -459,7 +460,11 @@ async fn read_old_order(
     by: UserId,
     to: &str,
 ) -> Result<Option<Box<(OldOrder, Printer, Details)>>, Error> {
-    let Some(old) = OldOrder::read(app, new).await? else { return Ok(None) };
+    let Some(mut old) = OldOrder::read(app, new).await? else { return Ok(None) };
+    let deduction = Box::pin(Deduction::make(app, &old.order, old.trigger)).await;
+    if let Some(deducted) = deduction.order {
+        old.order = *deducted;
+    }
     let OldOrder { order, event, trigger } = &old;
 
     // The email links to the old order, which may have got another buyer while it was queued.
@@ -469,6 +474,7 @@ async fn read_old_order(
 
     let printer = read_printer(app, order, event.clone()).await?;
     let details = Details::read(app, (order, event), (*trigger, by), (order.user, to)).await?;
+    let details = Details { is_amount_open: deduction.is_amount_open, ..details };
     Ok(Some(Box::new((old, printer, details))))
 }
 
@@ -558,8 +564,9 @@ pub(super) async fn write_offer(
     let language = order_language(app, event, lead, attributes_of(lead)).await;
 
     // A renewal that has moved to this date has had the organiser's message, and needs the reason for a second offer.
-    let renewal = app.fresh_attributes(RenewalRecord::of(lead.user)).await?;
-    let has_moved = news.is_none() && renewal.get(keys::renewal::NEXT_DATE)? == Some(lead.event);
+    let season = terms.priced_season();
+    let has_moved = news.is_none()
+        && subscription::read(app, &season, lead).await?.next_date == Some(lead.event);
     let reason = || {
         t!(
             "The first date of your renewal is cancelled. This offer is for the other dates, and your earlier link no longer works."
@@ -568,7 +575,6 @@ pub(super) async fn write_offer(
     };
     let message = if has_moved { Some(language.sync_scope(reason)) } else { message };
 
-    let season = terms.priced_season();
     let dates = Vec::from_iter(season.remaining().map(|date| &**date));
     let places = Vec::from_iter(terms.typed_places().into_iter().map(|(place, _)| place));
     let posters = Box::pin(season_cards::posters(app, &dates)).await;

@@ -262,7 +262,7 @@ impl Notifier {
         if is_email && trigger == Trigger::Sold && order.incoming_move().is_some() {
             return Box::pin(self.notify_move(&order, &event, cause.by)).await;
         }
-        let trigger = trigger.once_paid(&order);
+        let trigger = trigger.once_paid(&order).with_refund_of_exchange(&order, cause);
         self.notify_order(order, &event, trigger, cause.by).await
     }
 

@@ -12,11 +12,11 @@ use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_base::{money, time};
 use api_domain::movements::{
-    chargebacks, is_voided_by, is_voided_by_chargeback, lifted_at, refunds, standing_chargebacks,
+    Refund, chargebacks, is_voided_by, is_voided_by_chargeback, lifted_at, standing_chargebacks,
     voids_tickets,
 };
 use api_domain::owner::{Owner, StoredOrder};
-use api_domain::purchase::has_links;
+use api_domain::purchase::{Purchase, has_links};
 use api_domain::ticket::Ticket;
 use rowlock_client::Error;
 use rowlock_client::types::{
@@ -36,6 +36,7 @@ use crate::brand::email_body::{self, Block};
 use crate::brand::language::order_language;
 use crate::delivery::email_budget::seller_of;
 use crate::money::payment::chargeback_shifts;
+use crate::operations;
 
 /// Sends the buyer the tickets of all dates after new codes. `date` is any of them that has a valid ticket.
 pub(crate) async fn send_new_codes(
@@ -48,13 +49,14 @@ pub(crate) async fn send_new_codes(
     emails::deliver(app, move |app| notify_now(app, id, Trigger::Changed(change), holder)).await
 }
 
-/// Sends the buyer the tickets of all dates after a correction.
+/// Sends the buyer the tickets of all dates after a correction or a review. `is_recall` is true if staff have recalled them.
 pub(crate) async fn send_tickets(
     app: &App,
     date: BookingId,
     key: RequestKey,
+    is_recall: bool,
 ) -> Result<(), Problem> {
-    let trigger = Trigger::Resent { nonce: hash64(&key.to_bytes()) };
+    let trigger = Trigger::Resent { nonce: hash64(&key.to_bytes()), is_recall };
     emails::deliver(app, move |app| notify_now(app, date, trigger, NOBODY)).await
 }
 
@@ -85,6 +87,8 @@ pub(crate) struct RefundedDate {
     pub(crate) booking: Booking,
     pub(crate) by_provider: u64,
     pub(crate) at_desk: u64,
+    /// True if the chargebacks of other dates may still lower the amounts.
+    pub(crate) is_amount_open: bool,
 }
 
 pub(crate) async fn send_refund(
@@ -158,6 +162,12 @@ fn refund_blocks(
             "The refunded tickets for these dates are no longer valid. Your order shows those that you keep."
         )
     };
+    let heading = Block::Heading(t!("Your refund").to_owned());
+    if dates.iter().any(|date| date.is_amount_open) {
+        let text = format!("{validity} {}", open_amount_sentence());
+        return vec![heading, Block::Text(text), Block::List(events.iter().map(date_line).collect())];
+    }
+
     let mut sentences = vec![validity.to_owned()];
     if by_provider > 0 {
         sentences.push(t!(
@@ -168,7 +178,6 @@ fn refund_blocks(
     if at_desk > 0 {
         sentences.push(t!("You get {0} back from the organiser.", amount(at_desk)));
     }
-    sentences.extend(dates.iter().find_map(|date| chargeback_caveat(&date.booking)));
 
     let row = |(date, event): (&RefundedDate, _)| {
         (date_line(event), amount(date.by_provider + date.at_desk))
@@ -179,41 +188,67 @@ fn refund_blocks(
         total: (t!("Total").to_owned(), amount(by_provider + at_desk)),
         taxes: Vec::new(),
     };
-    vec![Block::Heading(t!("Your refund").to_owned()), Block::Text(sentences.join(" ")), bill]
+    vec![heading, Block::Text(sentences.join(" ")), bill]
 }
 
-/// True if the booking owes a refund, and has a part of a chargeback. The other dates of its payment then have parts too.
-fn owes_disputed_refund(booking: &Booking) -> bool {
-    refunds(booking).any(|refund| refund.is_owed())
-        && standing_chargebacks(booking).next().is_some()
+/// Stands in for the amount of a refund that is not certain yet.
+pub(super) fn open_amount_sentence() -> &'static str {
+    t!("Your order shows what you get back.")
 }
 
-/// Qualifies the promise of a refund that may be withheld, for a booking that is one of several.
-pub(super) fn chargeback_caveat(booking: &Booking) -> Option<String> {
-    let caveat = t!(
-        "Your bank has already returned money for this order, so the refund may be lower or come later."
-    );
-    owes_disputed_refund(booking).then(|| caveat.to_owned())
+/// The effect of other dates' chargebacks on the refund that an email promises.
+#[derive(Debug, Default)]
+pub(super) struct Deduction {
+    /// The order as it is now, if it has taken parts of them.
+    pub(super) order: Option<Box<StoredOrder>>,
+    /// True if they may still lower the refund, so that the email must name no amount.
+    pub(super) is_amount_open: bool,
 }
 
-/// Returns the order once the refund that an email promises has deducted the chargebacks of other dates. A cancellation
-/// decides its refunds inside the cluster, so nobody may have done that yet.
-///
-/// Returns `None` if there is nothing to deduct, or if another date can't be reached. The news must not wait for that
-/// date, and has the [`chargeback_caveat`].
-pub(super) async fn deduct_chargebacks(
-    app: &App,
-    order: &StoredOrder,
-    trigger: Trigger,
-) -> Option<Box<StoredOrder>> {
-    let promises_refund = matches!(trigger, Trigger::Refunded { .. });
-    if !promises_refund || !owes_disputed_refund(order) || !has_links(order, &order.ledger) {
-        return None;
+impl Deduction {
+    /// Deducts the chargebacks of other dates. A cancellation decides its refunds inside the cluster, so nobody may have
+    /// done that yet. The news does not wait for a date that can't be reached.
+    pub(super) async fn make(app: &App, order: &StoredOrder, trigger: Trigger) -> Self {
+        // The order's own chargebacks prove nothing, since one may have reached only the other dates so far.
+        let owes = trigger.refund_parts(order).iter().any(Refund::is_owed);
+        if !owes || !has_links(order, &order.ledger) {
+            return Self::default();
+        }
+
+        let Ok(Some(purchase)) = Box::pin(shifted_purchase(app, order)).await else {
+            return Self { order: None, is_amount_open: true };
+        };
+        let named = purchase.named();
+        let has_shifts = !named.ledger.chargeback_shifts.is_empty();
+        Self {
+            order: has_shifts.then(|| Box::new(named.clone())),
+            is_amount_open: is_amount_open(&purchase, named, trigger.refund_parts(named)),
+        }
     }
+}
 
-    let purchase = purchases::read(app, order.id).await.ok()?;
-    let purchase = Box::pin(chargeback_shifts::shift(app, purchase)).await.ok()?;
-    Some(Box::new(purchase.named().clone()))
+/// Returns `None` while an operation may be spreading a chargeback over the dates.
+async fn shifted_purchase(app: &App, order: &StoredOrder) -> Result<Option<Purchase>, Error> {
+    let purchase = purchases::unless_silent(app, order.clone()).await?;
+
+    let is_disputed = purchase.bookings().any(|date| chargebacks(date).next().is_some());
+    if is_disputed {
+        let open = operations::open_for(app, purchase.root().id.into()).await?;
+        if open.iter().any(|operation| operation.is_exclusive) {
+            return Ok(None);
+        }
+    }
+    Box::pin(chargeback_shifts::shift(app, purchase)).await.map(Some)
+}
+
+/// True if one of an order's refunds is withheld for the chargebacks of other dates.
+pub(crate) fn is_amount_open<'a>(
+    purchase: &Purchase,
+    order: &Booking,
+    refunds: impl IntoIterator<Item = Refund<'a>>,
+) -> bool {
+    refunds.into_iter().any(|refund| refund.is_owed() && refund.amount > 0)
+        && purchase.must_withhold_refunds(order.id)
 }
 
 pub(super) fn date_line(event: &Event) -> String {
@@ -242,7 +277,7 @@ impl DisputedDates {
         let Some(reference) = reference else { return Ok(dates) };
 
         // Parts are recorded and reversed in this order, so the earlier bookings are done by now.
-        let purchase = purchases::of(app, order.clone()).await?;
+        let purchase = purchases::unless_silent(app, order.clone()).await?;
         let mut is_earlier = true;
         for other in purchase.holding_payment().collect::<Vec<_>>() {
             is_earlier &= other.id != order.id;

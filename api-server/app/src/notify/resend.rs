@@ -96,7 +96,7 @@ impl ShortChange for ResendTickets {
 
     async fn announce(&self, run: &Run) -> Result<(), Problem> {
         let booking = BookingId(self.booking);
-        let trigger = Trigger::Resent { nonce: hash64(&run.key.to_bytes()) };
+        let trigger = Trigger::Resent { nonce: hash64(&run.key.to_bytes()), is_recall: false };
         let job = move |app: App| async move {
             email_now(&app, booking, trigger).await.map_err(Problem::from)
         };

@@ -4,6 +4,7 @@ use api_base::email::Email;
 use api_base::sms::{self, SmsSender, to_e164};
 use api_base::ticket_days::DaysByType;
 use api_domain::owner::{Contact, Owner, StoredOrder};
+use api_domain::purchase::has_links;
 use rowlock_client::Error;
 use rowlock_client::types::{Event, UserEntry, UserId};
 
@@ -44,7 +45,18 @@ impl Notifier {
         event: &Event,
     ) -> Result<(), Error> {
         let app = &self.app;
-        let mut written = Box::pin(notice.write(app, order, event)).await?;
+        let reads_other_dates =
+            matches!(notice.trigger, Trigger::Disputed { .. } | Trigger::Reinstated { .. })
+                && has_links(order, &order.ledger);
+
+        let mut written = match Box::pin(notice.write(app, order, event)).await {
+            // Another date's shard may be down. In the feed, the emails of all later buyers would wait for it too.
+            Err(error) if reads_other_dates => {
+                let job = notice.job(order, self.priority);
+                return app.email_queue.enqueue(&app.inventory, job).await.map_err(|_| error);
+            }
+            written => written?,
+        };
 
         if matches!(written, Written::OverBudget) {
             let job = notice.job(order, Priority::Delayed);

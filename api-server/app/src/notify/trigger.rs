@@ -7,14 +7,14 @@ use std::fmt::Display;
 use api_domain::movements::{self, Refund, is_voided_by, lifted_at, standing_chargebacks};
 use api_domain::moves::{RefundKind, moved_to, refund_kind};
 use api_domain::owner::{Owner, StoredOrder};
-use api_domain::purchase::{has_links, is_part_key};
+use api_domain::purchase::is_part_key;
 use api_domain::ticket::{Ticket, are_tickets_withheld, last_holder};
 use rowlock_client::budgets::DAY_MS;
 use rowlock_client::ledger::Ledger;
 use rowlock_client::terms::TermsChange;
 use rowlock_client::types::{
     Booking, BookingId, BookingState, Change, ChangeKind, Event, EventId, EventState, MoneyChange,
-    UserId,
+    RequestKey, UserId,
 };
 use rowlock_client::waitlist::WaitlistChange;
 use rowlock_client::{CLUSTER, exchange, imports, moves, plan_changes, seasons};
@@ -34,7 +34,12 @@ pub enum Trigger {
     /// The booking was sold, so the user has tickets.
     Sold,
     /// The tickets are sent again, at somebody's request. `nonce` keeps mail programs from dropping it as a duplicate.
-    Resent { nonce: u64 },
+    Resent {
+        nonce: u64,
+        /// True if staff have returned all tickets to their buyer.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_recall: bool,
+    },
     /// Places are held for the user: from the waitlist, or to renew a season ticket.
     Offered,
     /// A ticket was transferred to the user.
@@ -118,12 +123,13 @@ pub struct Reschedule {
     pub to_ms: u64,
 }
 
-/// The revision, the author and the time of a change.
+/// The revision, the author, the time and the request of a change.
 #[derive(Clone, Copy, Debug)]
 pub struct Cause {
     pub revision: u64,
     pub by: UserId,
     pub at_ms: u64,
+    pub key: Option<RequestKey>,
 }
 
 /// The triggers in a batch of changes, without duplicates.
@@ -163,12 +169,6 @@ impl Batch {
                 batch.add(change, booking, Trigger::Changed(it));
             }
 
-            if let ChangeKind::PlacesRefunded { booking, refund, amount, .. } = change.kind
-                && change.command == exchange::COMMAND
-            {
-                batch.add_exchange_refund(change, booking, refund, amount);
-            }
-
             // Exchanges also sell, refund and transfer, but they have the notification above. The buyers of imported
             // orders have their tickets already.
             if [exchange::COMMAND, imports::COMMAND].contains(&change.command.as_str()) {
@@ -203,24 +203,6 @@ impl Batch {
         batch
     }
 
-    /// Names a refund in the email of its exchange. If the batch begins between the two, it gets an email of its own.
-    fn add_exchange_refund(
-        &mut self,
-        change: &Change,
-        booking: BookingId,
-        refund: u32,
-        amount: u64,
-    ) {
-        let exchanged = |refund: Option<(u32, u64)>| {
-            Trigger::Changed(TicketChange::Exchanged { index: change.index, refund })
-        };
-        let trigger = match self.bookings.remove(&(booking, exchanged(None))) {
-            Some(_) => exchanged(Some((refund, amount))),
-            None => Trigger::Refunded { refund, amount },
-        };
-        self.add(change, booking, trigger);
-    }
-
     fn add(&mut self, change: &Change, booking: BookingId, trigger: Trigger) {
         // A request that changes several dates sends each person one email for all (`purchases` and `holders`).
         let is_sent_by_request = matches!(
@@ -235,8 +217,8 @@ impl Batch {
                 )
         );
         if !(is_sent_by_request && change.key.is_some_and(is_part_key)) {
-            let cause =
-                Cause { revision: change.revision, by: author(change), at_ms: change.time_ms };
+            let (revision, at_ms, key) = (change.revision, change.time_ms, change.key);
+            let cause = Cause { revision, by: author(change), at_ms, key };
             self.bookings.insert((booking, trigger), cause);
         }
     }
@@ -265,7 +247,8 @@ fn booking_trigger(change: &Change) -> Option<(BookingId, Trigger)> {
         }
         ChangeKind::SeatsHeld { booking, .. }
             if change.command == seasons::HOLD_COMMAND
-                || change.command == seasons::HOLD_WITH_COMMAND =>
+                || change.command == seasons::HOLD_WITH_COMMAND
+                || change.command == seasons::HOLD_SUBSCRIPTION_COMMAND =>
         {
             (booking, Trigger::Offered)
         }
@@ -310,6 +293,25 @@ impl Trigger {
             | Self::TooLate
             | Self::Disputed { .. } => false,
         }
+    }
+
+    pub(super) const fn is_recall(self) -> bool {
+        matches!(self, Self::Resent { is_recall: true, .. })
+    }
+
+    /// Adds the refund that an exchange has caused to its trigger. It is taken from the order, since a batch can end
+    /// between the changes of one command.
+    pub(super) fn with_refund_of_exchange(self, order: &StoredOrder, cause: Cause) -> Self {
+        let Self::Changed(TicketChange::Exchanged { index, .. }) = self else { return self };
+        let key = cause.key.unwrap_or(RequestKey(0));
+
+        let decided = movements::decisions(order, &order.ledger).into_iter().find(|decision| {
+            decision.kind == RefundKind::Exchange
+                && decision.first.decided_ms == cause.at_ms
+                && key_of(&order.ledger, &decision.first) == Some(key)
+        });
+        let refund = decided.map(|decision| (decision.first.number, decision.amount()));
+        Self::Changed(TicketChange::Exchanged { index, refund })
     }
 
     /// Returns the refund that the trigger is about.
@@ -367,14 +369,14 @@ impl Trigger {
 
         let ledger = &order.ledger;
         let is_promised = match refund_kind(order, ledger, &refund) {
-            RefundKind::Cancellation | RefundKind::Move => true,
+            RefundKind::Cancellation | RefundKind::Move | RefundKind::LatePayment => true,
             // The money of a move that a restore has undone is refunded under this kind too.
             RefundKind::MoveSurplus => {
                 let new = refund.counterpart(ledger);
                 moved_to(order, ledger).iter().any(|link| Some(link.order) == new)
             }
             // The email with the new seats names the refund, unless it is about several dates.
-            RefundKind::Exchange => !has_links(order, ledger),
+            RefundKind::Exchange => !key_of(ledger, &refund).is_some_and(is_part_key),
             kind => is_requested(kind),
         };
         let is_prompt = cause.at_ms.saturating_sub(refund.decided_ms) <= PROMPT_REFUND_MS_MAX;
@@ -408,7 +410,11 @@ impl Trigger {
                 let is_owed = parts.iter().any(|it| it.is_owed() && it.amount > 0);
                 match self.refund_kind(order, ledger) {
                     Some(RefundKind::Cancellation | RefundKind::Move) => true,
-                    Some(RefundKind::Amount | RefundKind::ChargebackWon) => is_owed,
+                    Some(RefundKind::Amount) => is_owed,
+                    // A lower chargeback may follow the reversal at once, so the provider's part is announced when it is paid.
+                    Some(RefundKind::ChargebackWon) => {
+                        parts.iter().any(|it| it.is_owed() && it.amount > 0 && it.is_at_desk())
+                    }
                     _ => is_owed || parts.iter().all(|it| it.amount == 0),
                 }
             }
@@ -465,7 +471,7 @@ impl Trigger {
         let id = booking.id;
         let name = match self {
             Self::Sold => format!("tickets-{id}"),
-            Self::Resent { nonce } => format!("tickets-{id}-{nonce:016x}"),
+            Self::Resent { nonce, .. } => format!("tickets-{id}-{nonce:016x}"),
             Self::Offered => format!("offer-{id}"),
             Self::Received { place, version } => format!("ticket-{id}-{place}-{version}"),
             Self::Refunded { refund, .. } => format!("refund-{id}-{refund}"),
@@ -487,6 +493,11 @@ fn has_completed_price(order: &Booking, hash: u64) -> bool {
         standing_chargebacks(order).position(|it| hash64(it.order.reference.as_bytes()) == hash);
     let voids = |count: usize| is_voided_by(order, standing_chargebacks(order).take(count));
     position.is_some_and(|earlier| !voids(earlier) && voids(earlier + 1))
+}
+
+/// Returns the key of the command that has decided a refund.
+fn key_of(ledger: &Ledger, refund: &Refund<'_>) -> Option<RequestKey> {
+    ledger.refund_keys.get(refund.number as usize).copied()
 }
 
 /// True for the refunds that staff or a buyer ask for.

@@ -6,12 +6,11 @@ use api_base::problem::Problem;
 use api_domain::purchase::{DateCommand, part_key};
 use api_domain::status::RiskStatus;
 use api_domain::stored_texts;
-use futures_util::future::BoxFuture;
 use rowlock_client::risk::{RiskLimits, RiskPage};
 use rowlock_client::types::{
     Booking, BookingId, BookingState, EventId, OrganisationId, RequestKey,
 };
-use rowlock_client::{Answered, Error, Principal};
+use rowlock_client::{Answered, Principal};
 use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 
@@ -21,7 +20,7 @@ use crate::access::{self, Permission, purchases};
 use crate::app::{App, Call};
 use crate::money::payment::refunds::pay_owed;
 use crate::notify;
-use crate::operations::{self, Goal, Next, Origin, Run, Subject};
+use crate::operations::{self, Origin, Run, ShortChange, Subject};
 use crate::purchase::apply_to_date;
 
 /// Risk records per read.
@@ -115,8 +114,10 @@ pub async fn review(
     fine: bool,
 ) -> Result<Answered<Booking>, Problem> {
     let Call { app, caller, .. } = call;
-    if booking.extras.risk.is_none() || !booking.state.was_paid() {
-        let detail = "only paid orders that a fraud rule has flagged can be reviewed";
+
+    // A payment that came too late has bought nothing, and is refunded anyway.
+    if booking.extras.risk.is_none() || !booking.state.was_sold() {
+        let detail = "only sold orders that a fraud rule has flagged can be reviewed";
         return Err(Problem::new(ErrorCode::BookingStateConflict, detail));
     }
     let named = app.inventory.order(booking.id).await?;
@@ -129,7 +130,7 @@ pub async fn review(
         let is_waiting =
             other.extras.risk.as_ref().is_some_and(|it| RiskStatus::of(it) == RiskStatus::Waiting);
         let is_concerned =
-            other.id != booking.id && other.state.was_paid() && (is_waiting || !fine);
+            other.id != booking.id && other.state.was_sold() && (is_waiting || !fine);
         if is_concerned
             && access::is_allowed_for_event(app, caller, Permission::Manage, other.event).await?
         {
@@ -162,62 +163,50 @@ pub(crate) struct ReviewOrder {
     is_fine: bool,
 }
 
-impl Goal for ReviewOrder {
-    const KIND: &'static str = "review-order";
-    type State = ();
-    type Outcome = ();
+impl ShortChange for ReviewOrder {
+    const NAME: &'static str = "review-order";
+    const IS_EXCLUSIVE: bool = true;
 
-    fn subject(&self) -> Subject {
+    fn record(&self) -> Subject {
         BookingId(self.root).into()
     }
 
-    fn organisation(&self) -> Option<OrganisationId> {
+    fn desk(&self) -> Option<OrganisationId> {
         self.organisation.map(OrganisationId)
     }
 
-    fn fingerprint(&self) -> u64 {
+    fn input(&self) -> u64 {
         self.is_fine.into()
     }
 
-    /// Buyers wait for the verdict to get their tickets.
-    fn waits_for_upgrade(&self) -> bool {
-        false
-    }
-
-    fn advance<'a>(
-        &'a self,
-        (): &'a mut (),
-        run: &'a Run,
-    ) -> BoxFuture<'a, Result<Next<()>, Problem>> {
-        Box::pin(self.carry_out(run))
-    }
-}
-
-impl ReviewOrder {
-    async fn carry_out(&self, run: &Run) -> Result<Next<()>, Problem> {
+    async fn change(&self, run: &Run) -> Result<(), Problem> {
         let named = BookingId(self.named);
 
         // This is the decision: a named order whose tickets are used refuses the whole rejection.
-        if let Err(problem) = Box::pin(self.refund(run, named)).await {
-            return Next::refused_unless_outage(problem);
-        }
+        Box::pin(self.refund(run, named)).await?;
 
-        // Another date that refuses must not stop the rest.
+        // Another date that refuses must not stop the rest. One that no rule has flagged refuses the verdict itself.
         for &other in &self.others {
             let id = BookingId(other);
-            match Box::pin(self.refund(run, id)).await {
-                Ok(()) => Box::pin(self.judge(run, id)).await?,
-                Err(problem) if problem.status().is_server_error() => return Err(problem),
-                Err(_) => {}
+            let mut applied = Box::pin(self.refund(run, id)).await;
+            if applied.is_ok() {
+                applied = Box::pin(self.judge(run, id)).await;
+            }
+            if applied.as_ref().is_err_and(|problem| problem.status().is_server_error()) {
+                return applied;
             }
         }
 
         // Before the upgrade is finalised, nothing finishes an interrupted review. The order then still awaits one.
-        Box::pin(self.judge(run, named)).await?;
-        Box::pin(self.announce(run)).await?;
-        Ok(Next::Finished(()))
+        Box::pin(self.judge(run, named)).await
     }
 
+    async fn announce(&self, run: &Run) -> Result<(), Problem> {
+        Box::pin(self.send_emails(run)).await
+    }
+}
+
+impl ReviewOrder {
     /// The feed announces the refund of one date. Those of several are parts of the request, which sends one email for all.
     fn key(&self, run: &Run, booking: BookingId) -> RequestKey {
         if self.others.is_empty() { run.key } else { part_key(run.key, booking) }
@@ -248,17 +237,15 @@ impl ReviewOrder {
         Ok(())
     }
 
-    /// The verdict also marks the refund under its key as a rejection. A date that no rule has flagged refuses it.
+    /// The verdict also marks the refund under its key as a rejection.
     async fn judge(&self, run: &Run, id: BookingId) -> Result<(), Problem> {
         let command = DateCommand::Judge { is_fine: self.is_fine };
         let seller = Principal::seller(run.by);
-        match apply_to_date(&run.app, id, command, seller, self.key(run, id)).await {
-            Ok(_) | Err(Error::Refused(_)) => Ok(()),
-            Err(error) => Err(error.into()),
-        }
+        apply_to_date(&run.app, id, command, seller, self.key(run, id)).await?;
+        Ok(())
     }
 
-    async fn announce(&self, run: &Run) -> Result<(), Problem> {
+    async fn send_emails(&self, run: &Run) -> Result<(), Problem> {
         let (app, named) = (&run.app, BookingId(self.named));
         if !self.is_fine {
             return match self.others.is_empty() {
@@ -284,7 +271,7 @@ impl ReviewOrder {
         }
         let first = purchase.buyers_dates().next().map(|order| order.id);
         match first {
-            Some(date) => notify::purchases::send_tickets(app, date, run.key).await,
+            Some(date) => notify::purchases::send_tickets(app, date, run.key, false).await,
             None => Ok(()),
         }
     }

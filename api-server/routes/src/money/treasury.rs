@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use api_app::app::{Call, Unchecked};
 use api_app::money::csv::Csv;
 use api_app::money::treasury::events::{self, EventSummary, Selection};
+use api_app::money::treasury::unmatched::{self, UnmatchedMoney};
 use api_app::money::treasury::{self, Line, Means, Period, Tables, TaxGroup};
 use api_base::i18n::{decimal, t};
 use api_base::money::{self, Amount};
@@ -14,6 +15,7 @@ use api_base::time;
 use api_http::reply;
 use axum::http::StatusCode;
 use axum::response::Response;
+use rowlock_client::restores::MoneyKind;
 use rowlock_client::types::EventId;
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -41,6 +43,42 @@ struct ReportView {
     time_zone: String,
     /// One entry for each currency in which something happened. Amounts are never converted.
     currencies: Vec<CurrencyView>,
+    /// Money of these events that no booking takes, and that the tables therefore lack: all that is open, and all that
+    /// was resolved in the period. The field is left out if there is none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    unmatched: Vec<UnmatchedRow>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = TreasurerUnmatchedMoney)]
+struct UnmatchedRow {
+    #[schema(value_type = values::UnmatchedMoneyKind)]
+    kind: &'static str,
+    /// True if an operator has settled it outside Rowlock.
+    resolved: bool,
+    event_id: String,
+    /// The provider's id of the payment, refund or dispute.
+    reference: String,
+    currency: String,
+    /// The money that the provider's account has more than the tables show. It is negative for a refund or a dispute.
+    #[schema(value_type = f64)]
+    amount: Amount,
+}
+
+impl UnmatchedRow {
+    fn of(money: &UnmatchedMoney) -> Self {
+        let entry = &money.entry;
+        let is_charge = entry.kind == MoneyKind::Charge;
+        Self {
+            kind: entry.kind.as_str(),
+            resolved: entry.state.is_settled(),
+            event_id: money.event.to_string(),
+            reference: if is_charge { entry.payment.clone() } else { entry.reference.clone() },
+            currency: entry.currency.clone(),
+            amount: Amount::signed(money.difference(), &entry.currency),
+        }
+    }
 }
 
 /// The tables of one currency. The amounts of each add up to `total`.
@@ -267,7 +305,12 @@ fn tax_name(group: &TaxGroup) -> String {
 }
 
 /// Returns all tables as one, in the language of the request. The first column names the table of a row.
-fn to_csv(csv: Csv, report: &BTreeMap<String, Tables>, events: &EventsById<'_>) -> String {
+fn to_csv(
+    csv: Csv,
+    report: &BTreeMap<String, Tables>,
+    unmatched: &[UnmatchedRow],
+    events: &EventsById<'_>,
+) -> String {
     let mut names = vec![
         t!("Table"),
         t!("Name"),
@@ -284,6 +327,7 @@ fn to_csv(csv: Csv, report: &BTreeMap<String, Tables>, events: &EventsById<'_>) 
         t!("Tax"),
         t!("Total without tax"),
     ];
+    let total_column = names.iter().position(|name| *name == t!("Total"));
     let has_moves = report.values().any(|it| it.total.moved_in != 0 || it.total.moved_out != 0);
     if has_moves {
         names.extend([t!("Moved in"), t!("Moved out")]);
@@ -320,6 +364,15 @@ fn to_csv(csv: Csv, report: &BTreeMap<String, Tables>, events: &EventsById<'_>) 
         for (day, line) in &tables.days {
             row(t!("Day"), day, line, Columns::All);
         }
+    }
+
+    for row in unmatched {
+        let table = if row.resolved { t!("Resolved money") } else { t!("Unmatched money") };
+        let mut cells = vec![csv.text(table), csv.text(&row.reference), row.currency.clone()];
+        cells.resize(total_column.unwrap_or(cells.len()), String::new());
+        cells.push(csv.amount(row.amount.digits().to_owned()));
+        cells.resize(names.len(), String::new());
+        out.push_str(&csv.line(&cells));
     }
     out
 }
@@ -380,9 +433,12 @@ pub(crate) async fn report(call: Call<Unchecked>, query: Query) -> Result<Respon
     let period = Period { from, to, time_zone: zone.unwrap_or(usual_zone) };
     time::canonical_zone(&time::zone_name(&period.time_zone)).ok_or_else(unknown)?;
     let report = Box::pin(treasury::report(&call.app, &events, &period)).await?;
+    let unmatched = Box::pin(unmatched::read(&call.app, &events, &period)).await?;
+    let unmatched = Vec::from_iter(unmatched.iter().map(UnmatchedRow::of));
+
     let events: EventsById<'_> = events.iter().map(|event| (event.id, event)).collect();
     if let Some(csv) = csv {
-        return Ok(reply::csv(to_csv(csv, &report, &events), "report.csv"));
+        return Ok(reply::csv(to_csv(csv, &report, &unmatched, &events), "report.csv"));
     }
     let currencies =
         report.iter().map(|(currency, tables)| CurrencyView::of(currency, tables, &events));
@@ -391,6 +447,7 @@ pub(crate) async fn report(call: Call<Unchecked>, query: Query) -> Result<Respon
         from: period.from,
         to: period.to,
         currencies: currencies.collect(),
+        unmatched,
     };
     Ok(reply::private(reply::json(StatusCode::OK, &view)))
 }

@@ -64,3 +64,18 @@ export function reportTables(tables) {
     el("details.card", el("summary", t("By day")), table(tables, t("Day"), tables.days, ({ day }) => dayName(day), [...TICKETS, ...MONEY, "tax"])),
   ];
 }
+
+/** @type {Record<string, string>} */
+const UNMATCHED_KINDS = { charge: t("Payment without an order"), refund: t("Refund outside Rowlock"), "failed-refund": t("Failed refund"), dispute: t("Chargeback without an order") };
+
+/**
+ * Returns the card of the money that no booking takes, if there is any.
+ * @param {{kind: string, resolved: boolean, reference: string, currency: string, amount: number}[]} [rows]
+ */
+export function unmatchedCard(rows = []) {
+  const lines = rows.map(({ kind, resolved, reference, currency, amount }) =>
+    el("tr", el("th", { scope: "row" }, UNMATCHED_KINDS[kind] ?? kind, el("span.small.soft.date", reference)), el("td", resolved ? t("Resolved") : t("Not resolved yet")), el("td.number", money(amount, currency))),
+  );
+  const note = t("This money has moved at the payment provider, but belongs to no order. The totals don't include it. Ask your operator to settle it.");
+  return lines.length > 0 && el("section.card.stack.tight", el("h3", t("Unmatched money")), el("p.small.soft", note), el("table.cards.report", el("tbody", lines)));
+}

@@ -7,7 +7,7 @@ import { t } from "../shared/texts.js";
 import { doing, download, field, figures, form, select } from "../shared/ui.js";
 import { separator } from "./orders.js";
 import { reload } from "./parts.js";
-import { dayName, movedNote, reportTables } from "./report-tables.js";
+import { dayName, movedNote, reportTables, unmatchedCard } from "./report-tables.js";
 
 const EMPTY_DAY = "1970-01-02";
 const PAGE = 100;
@@ -81,10 +81,11 @@ export default async function report({ me, query }) {
     el(
       "div.line.apart.report-head",
       el("div.stack.tight.grow", el("h1", t("Reports")), el("p.soft", [choices.get(chosen[0]), days].filter(Boolean).join(" · "))),
-      !isEmpty && el("div.line.no-print", el("button", { type: "button", onclick: () => print() }, t("Print")), file),
+      (!isEmpty || answer.unmatched) && el("div.line.no-print", el("button", { type: "button", onclick: () => print() }, t("Print")), file),
     ),
     el("div.stack.no-print", el("nav.tabs", { "aria-label": t("Period") }, usual.map(tab)), filters),
     isEmpty ? el("p.card.soft", t("Nothing was sold or refunded in these days.")) : answer.currencies.map((tables) => ofCurrency(tables, answer.currencies.length > 1)),
+    unmatchedCard(answer.unmatched),
     el("p.small.soft.readable", t("A payment counts on the day it was made, and a refund on the day it was granted ({0}). Amounts include fees and taxes, as on the receipts.", answer.timeZone.replaceAll("_", " "))),
   );
 }

@@ -279,7 +279,7 @@ async fn late_payer_is_notified_of_refund() {
     cluster.settle_refund(booking, LATE_REFUND, "re_1", CLUSTER, key()).await.unwrap();
     server.send_emails().await;
     let emails = emails_with_subject(&server, "Your refund for");
-    assert!(emails["ann"].contains("We have refunded $80.00"), "{emails:?}");
+    assert!(emails.is_empty(), "the first email has promised the refund: {emails:?}");
 }
 
 /// Panics on Bob's first ticket, and accepts everything else.
@@ -357,4 +357,24 @@ async fn ticket_emails_use_all_connections_of_the_mailer() {
     let sent =
         tokio::time::timeout(crate::harness::TIMEOUT, notifier.changes(ShardId(0), &changes));
     sent.await.expect("fewer emails were under way at once").unwrap();
+}
+
+#[tokio::test]
+async fn abandoned_change_of_a_profile_does_not_undo_a_later_one() {
+    for later in [json!({"firstName": "Anne", "phone": "+46701234569"}), json!({"firstName": "Anne"})] {
+        let server = &Server::new();
+        let ann = user(server, "ann", true).await;
+        server.stop_after(1);
+        http!(server, bearer(ann) PATCH "/users/me" {"firstName": "Ann", "phone": "+46701234568"} => 503);
+
+        let other = &server.sibling();
+        other.end_leases().await;
+        http!(other, bearer(ann) PATCH "/users/me" with later.clone() => 200);
+        Box::pin(server.recover()).await;
+
+        let phone = later["phone"].as_str().unwrap_or("+46701234568");
+        let me = http!(server, bearer(ann) GET "/users/me" => .firstName == "Anne", .phone == phone);
+        let account = server.cluster.account(subject::user_id(me.text_at("/id"))).await.unwrap();
+        assert!(!account.value.texts, "the new number is not verified");
+    }
 }

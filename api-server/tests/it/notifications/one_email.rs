@@ -3,15 +3,18 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use api_app::money::payment::refunds::pay_owed;
+use api_app::notify::{Notifier, Transport};
+use rowlock_client::consume::Handle as _;
 use rowlock_client::operations::OperationFilter;
-use rowlock_client::types::ShardId;
+use rowlock_client::types::{ChangeKind, ShardId};
 use serde_json::json;
 
 use super::wording::{email, emails};
 use crate::harness::{Server, cash, until};
 use crate::mime::Part;
 use crate::orders::moves::hold;
-use crate::support::seasons::{Season, Subscriber};
+use crate::support::seasons::{Season, Subscriber, dates};
 use crate::support::transfers::{ANN, BEN, Order, emails_to};
 
 const TEXT: &str = "text/plain";
@@ -301,6 +304,99 @@ async fn cancelled_date_names_no_amount_while_the_chargeback_of_other_dates_is_n
     check!(cancelled[0].text(TEXT) => has "Your order shows what you get back", lacks "You get $");
 }
 
+fn set_unreadable(server: &Server, booking: Option<&str>) {
+    *server.cluster.faults.unreadable_booking.lock().unwrap() = booking.map(|id| id.parse().unwrap());
+}
+
+#[tokio::test]
+async fn cancelled_date_names_no_amount_while_another_date_is_unreadable() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let alice = Subscriber::new(&season, &[3]).await;
+    server.send_emails().await;
+    let revision = server.cluster.revision().await;
+    season.cancel(2).await;
+
+    // Only that date could tell of a chargeback that has reached it first.
+    set_unreadable(server, Some(alice.booking(0)));
+    server.send_emails_after(revision).await;
+
+    let cancelled = Part::parse(emails_to(server, ALICE).last().unwrap());
+    check!(cancelled.text(TEXT) => has "Your order shows what you get back", lacks "You get $");
+}
+
+#[tokio::test]
+async fn cancelled_date_names_no_wrong_amount_wherever_the_record_of_a_chargeback_has_stopped() {
+    for commands in 2.. {
+        let server = &Server::new();
+        let season = Season::open(server).await;
+        let alice = Subscriber::new(&season, &[3]).await;
+        server.stop_after(commands);
+        http!(server, "organiser" POST ("/bookings/{}/chargebacks", alice.booking(0))
+            {"reference": "case", "amount": 60, "reason": "fraud"});
+
+        let other = &server.sibling();
+        let first = http!(other, "organiser" GET ("/bookings/{}", alice.booking(0)));
+        season.on(other).cancel(2).await;
+
+        let text = email(other, ALICE, "Cancelled").await.text(TEXT);
+        let is_right = text.contains("You get $40.00 back") || !text.contains("You get $");
+        assert!(is_right || first.texts("/chargebacks/*/reference").is_empty(), "{commands}: {text}");
+        if !server.was_interrupted() {
+            break;
+        }
+    }
+}
+
+#[tokio::test]
+async fn retries_of_a_deduction_store_one_operation() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let alice = Subscriber::new(&season, &[3]).await;
+    http!(server, "organiser" POST ("/bookings/{}/chargebacks", alice.booking(0))
+        {"reference": "case", "amount": 60, "reason": "fraud"} => 200);
+    season.cancel(2).await;
+    let owing = server.cluster.booking_now(alice.booking(2).parse().unwrap()).await;
+
+    // The one command reaches the table of operations, and none reaches a date.
+    for _ in 0..3 {
+        server.stop_after(1);
+        pay_owed(&server.app, &owing).await;
+    }
+
+    let open = server.cluster.operations(ShardId(0), &OperationFilter::default()).await.unwrap();
+    assert_eq!(open.iter().filter(|it| it.kind == "shift-chargebacks").count(), 1);
+}
+
+#[tokio::test]
+async fn chargeback_whose_other_date_is_unreadable_holds_up_no_other_buyers_tickets() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let alice = Subscriber::new(&season, &[3]).await;
+    http!(server, "organiser" POST ("/bookings/{}/chargebacks", alice.booking(0))
+        {"reference": "case", "amount": 300, "reason": "fraud"} => 200);
+    Order::new(server).await;
+
+    // The unreadable date stands for one in another shard, whose changes are in another feed.
+    let unreadable = alice.booking(2);
+    let mut changes = server.cluster.changes(0).await;
+    changes.retain(|change| match &change.kind {
+        ChangeKind::Money { booking, .. } => booking.to_string() != unreadable,
+        ChangeKind::SeatsSold { event, .. } => !season.events.contains(&event.to_string()),
+        _ => false,
+    });
+    set_unreadable(server, Some(unreadable));
+    let mut notifier = Notifier::new(server.app.clone(), Transport::Email);
+    Box::pin(notifier.changes(ShardId(0), &changes)).await.unwrap();
+    assert_eq!((emails_to(server, ANN).len(), emails_to(server, ALICE).len()), (1, 0));
+
+    set_unreadable(server, None);
+    Box::pin(api_app::notify::send_queued(&server.app, Duration::from_secs(3_600))).await;
+    let sent = emails_to(server, ALICE);
+    assert_eq!(sent.len(), 1);
+    check!(sent[0] => has "Subject: Your tickets are no longer valid");
+}
+
 #[tokio::test]
 async fn move_to_another_buyer_tells_the_old_one_and_sends_the_tickets_to_the_new_one() {
     let server = &Server::new();
@@ -327,6 +423,43 @@ async fn exchange_for_fewer_seats_names_its_refund_in_the_one_email() {
 
     http!(server, "organiser" POST ("{}/exchange", order.path()) {"seatIds": [seats[2]]} => 200);
     Box::pin(server.recover()).await;
+
+    let sent = emails_to(server, ANN);
+    assert_eq!(sent.len(), 1);
+    check!(Part::parse(&sent[0]).text(TEXT) => has ["new tickets", "You get $160.00 back"]);
+}
+
+#[tokio::test]
+async fn exchange_for_fewer_seats_on_one_of_several_dates_is_one_email() {
+    let server = &Server::new();
+    server.add_user("alice").await;
+    let events = dates(server, &server.venue().await, 2).await;
+    let (first, second) = (server.book(&events[0], "alice").await, server.book(&events[1], "alice").await);
+    http!(server, "alice" POST "/bookings/{first}/payment"
+        {"paymentMethodId": "pm_card_visa", "amount": 320, "withBookingIds": [second.id()]} => 200);
+    let seats = server.seats(&events[1]).await;
+    server.skip_feeds().await;
+
+    http!(server, "organiser" POST "/bookings/{second}/exchange" {"seatIds": [seats[2]]} => 200);
+    Box::pin(server.recover()).await;
+
+    let sent = emails_to(server, ALICE);
+    assert_eq!(sent.len(), 1);
+    check!(Part::parse(&sent[0]).text(TEXT) => has ["new tickets", "You get $80.00 back"]);
+}
+
+#[tokio::test]
+async fn exchange_is_one_email_although_its_changes_come_in_several_batches() {
+    let server = &Server::new();
+    let order = Order::new(server).await;
+    let seats = server.seats(&order.event).await;
+    let revision = server.cluster.revision().await;
+    http!(server, "organiser" POST ("{}/exchange", order.path()) {"seatIds": [seats[2]]} => 200);
+
+    let mut notifier = Notifier::new(server.app.clone(), Transport::Email);
+    for change in server.cluster.changes(revision).await {
+        Box::pin(notifier.changes(ShardId(0), &[change])).await.unwrap();
+    }
 
     let sent = emails_to(server, ANN);
     assert_eq!(sent.len(), 1);

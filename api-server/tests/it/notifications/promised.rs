@@ -18,7 +18,7 @@ use super::queue::Refusing;
 use crate::cluster::Cluster;
 use crate::harness::Server;
 use crate::support::seasons::{Season, Subscriber};
-use crate::support::transfers::{ANN, BEN, Order};
+use crate::support::transfers::{ANN, BEN, Order, emails_to};
 
 const RESET: &str = "/auth/password-reset";
 
@@ -55,9 +55,14 @@ async fn check_email_follows(
 ) {
     let failing = without_mail_server(&server.cluster);
     fill_queue(&server.cluster).await;
-    failing.call_with(method.parse().unwrap(), path, token, "k", body).await;
+    let answer = failing.call_with(method.parse().unwrap(), path, token, "k", body.clone()).await;
 
+    // The alert about a new phone number comes before its change, so that is refused instead, and its caller tries again.
     let next = server.sibling();
+    if method == "PATCH" {
+        check!(answer => 503 "unavailable");
+        check!(next.call_with(method.parse().unwrap(), path, token, "k", body).await => success);
+    }
     Box::pin(api_app::operations::round(&next.app, Duration::from_secs(3_600))).await;
     check!(next.emails().concat() => has expected);
 }
@@ -185,6 +190,26 @@ async fn change_of_remaining_dates_gets_its_emails_after_an_outage() {
         let token = server.token_of("organiser");
         check_email_follows(server, ("POST", &path), (&token, Some(body)), text).await;
     }
+}
+
+#[tokio::test]
+async fn emails_that_cannot_be_queued_hold_up_no_later_change_of_the_purchase() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let alice = Subscriber::new(&season, &[0]).await;
+    let (booking, seats) = (alice.booking(0), server.seats(&season.events[0]).await);
+    let failing = &without_mail_server(&server.cluster);
+    fill_queue(&server.cluster).await;
+
+    http!(failing, "alice" POST "/bookings/{booking}/new-codes" => 200);
+    http!(failing, "organiser" POST "/bookings/{booking}/exchange" {"dates": "remaining", "seatIds": [seats[1]]} => 200);
+    http!(failing, "organiser" POST "/bookings/{booking}/refund" {"dates": "remaining", "reason": "noise", "amount": 30} => 200);
+    http!(failing, "alice" PUT "/bookings/{booking}/buyer" {"email": BEN} => 200);
+
+    let next = server.sibling();
+    Box::pin(api_app::operations::round(&next.app, Duration::from_secs(3_600))).await;
+    check!(emails_to(&next, BEN).concat() => has ["Subject: Your seats", "Subject: Your refund"]);
+    check!(emails_to(&next, "alice@example.com").concat() => lacks ["/orders/", "/t/", "image/png"]);
 }
 
 #[tokio::test]

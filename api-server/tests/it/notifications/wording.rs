@@ -7,6 +7,7 @@ use crate::cluster::Cluster;
 use crate::harness::{Server, changed};
 use crate::mime::Part;
 use crate::money::old_records;
+use crate::support::seasons::Season;
 use crate::support::transfers::{ANN, BEN, Order, emails_to};
 
 const TEXT: &str = "text/plain";
@@ -94,7 +95,34 @@ async fn chargeback_that_is_won_after_a_cancellation_does_not_cancel_again() {
     for holder in [ANN, BEN] {
         check!(email(&server, holder, "Cancelled").await.text(TEXT) => lacks ["You get", "gets the refund"]);
     }
-    check!(email(&server, ANN, "Your refund").await.text(TEXT) => has "$240.00");
+
+    // Only the payment is announced, since a lower chargeback could still cut the refund.
+    assert!(emails(&server, ANN, "Your refund").await.is_empty());
+    server.skip_feeds().await;
+    Box::pin(server.recover()).await;
+    let sent = emails_to(&server, ANN);
+    let refunds = Vec::from_iter(sent.iter().filter(|it| it.contains("Subject: Your refund")));
+    assert_eq!(refunds.len(), 1);
+    check!(Part::parse(refunds[0]).text(TEXT) => has "We have refunded $240.00");
+}
+
+#[tokio::test]
+async fn recall_tells_the_buyer_why_their_tickets_come_again() {
+    for is_season in [false, true] {
+        let server = &Server::new();
+        server.add_user("alice").await;
+        let paid = match is_season {
+            true => Season::open(server).await.buy("alice", &[0]).await,
+            false => server.buy(&server.event().await, "alice").await,
+        };
+
+        http!(server, "organiser" PUT "/bookings/{paid}/buyer" {"name": "Alice", "recallTickets": true} => 200);
+
+        let sent = emails_to(server, "alice@example.com");
+        assert_eq!(sent.len(), 1);
+        check!(Part::parse(&sent[0]).text(TEXT)
+            => has "The organiser has returned the tickets", lacks "Thank you");
+    }
 }
 
 const MOVED_DATES: &str =

@@ -6,11 +6,12 @@ use std::path::Path;
 use api_app::telemetry::visits::Visits;
 use api_search::{Identity, Index};
 use axum::http::{StatusCode, Uri};
-use rowlock_client::types::ShardId;
+use rowlock_client::types::{Event, ShardId};
+use rowlock_facts::attributes::AttributesOf;
 use rowlock_testing::until;
 
 use crate::cluster::Cluster;
-use crate::harness::Server;
+use crate::harness::{IDENTITY, Server};
 
 /// Stores an index with one event in `dir`, and returns the event.
 async fn store_index(cluster: &Cluster, dir: &Path) -> String {
@@ -108,6 +109,39 @@ fn progress_of_a_feed_from_before_the_loss_is_not_stored() {
 
     index.close();
     assert_eq!(open().position(shard), Some(5));
+}
+
+#[tokio::test]
+async fn commit_that_was_killed_before_its_last_write_can_be_made_again() {
+    let server = Server::new();
+    let mut events = Vec::new();
+    for _ in 0..8 {
+        let id = server.event().await.parse().unwrap();
+        events.push(server.cluster.event(id).await.unwrap().value);
+    }
+
+    let dir = tempfile::tempdir().unwrap();
+    let run_with = |events: &[Event], revision| {
+        let index = Index::in_directory(dir.path(), IDENTITY).unwrap();
+        let position = index.position(ShardId(0));
+        for event in events {
+            index.put(event.clone(), &AttributesOf::default(), revision);
+        }
+        index.mark_shard_loaded(ShardId(0));
+        index.advance_to(ShardId(0), revision);
+        index.commit().unwrap();
+        index.close();
+        position
+    };
+    run_with(&events, 1);
+
+    // A commit writes this file last, so the old one leaves the directory as a kill would.
+    let meta = dir.path().join("meta.json");
+    let before = fs::read(&meta).unwrap();
+    run_with(&events[..1], 2);
+    fs::write(&meta, before).unwrap();
+
+    assert_eq!(run_with(&events[..1], 2), Some(1));
 }
 
 #[test]

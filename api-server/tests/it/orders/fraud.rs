@@ -4,6 +4,8 @@ use api_app::money::payment::pay::{Payment, charge};
 use api_app::request::Request;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use rowlock_client::CLUSTER;
+use rowlock_client::key::request_key;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
@@ -106,6 +108,26 @@ async fn risky_sale_that_is_not_scored_yet_gets_its_email_only_after_approval() 
     http!(server, "organiser" GET "/events/{event}/risk/orders?waiting=true" => .orders len 1);
     http!(server, "organiser" POST "/bookings/{booked}/judgement" {"fine": true} => 200);
     assert_eq!(server.until_emails(1).await.len(), 1);
+}
+
+#[tokio::test]
+async fn verdict_on_a_payment_that_came_too_late_is_refused() {
+    let (server, event, seats) = Server::with_seats().await;
+    let cart = json!({"eventId": event, "seatIds": [seats[0]]});
+    let held = http!(server, "alice" POST "/bookings" with cart => 201);
+    let (cluster, id) = (&server.cluster, held.id().parse().unwrap());
+    cluster.note_risk(id, Vec::new(), true, CLUSTER).await.unwrap();
+    let attempt = cluster.begin_payment(id, 8_000, CLUSTER, request_key()).await.unwrap().value.attempt;
+    cluster.attach_intent(id, attempt, "pi_1", CLUSTER, request_key()).await.unwrap();
+    cluster.fail_payment(id, attempt, "silent", CLUSTER, request_key()).await.unwrap();
+    cluster.advance(3_600_000);
+    http!(server, "bob" POST "/bookings" with cart => 201);
+    cluster.confirm_payment(id, attempt, "pi_1", CLUSTER, request_key()).await.unwrap();
+    assert!(cluster.booking_now(id).await.extras.risk.is_some());
+
+    for fine in [true, false] {
+        http!(server, "organiser" POST "/bookings/{held}/judgement" {"fine": fine} => 409 "booking-state-conflict");
+    }
 }
 
 #[tokio::test]

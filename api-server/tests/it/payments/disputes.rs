@@ -249,3 +249,22 @@ async fn interrupted_record_reaches_all_dates_when_its_webhook_is_repeated() {
         paid.expect(30_000, "VOID").await;
     }
 }
+
+#[tokio::test]
+async fn abandoned_record_does_not_bring_back_a_dispute_that_was_won_meanwhile() {
+    for (commands, has_webhook) in [(1, false), (1, true), (2, true), (3, true)] {
+        let paid = Paid::season().await;
+        let lost = paid.change("dp_1", &[-30_000]);
+        paid.server.stop_after(commands);
+        check!(tell(&paid.server, &lost).await => 503);
+
+        let won = paid.change("dp_1", &[-30_000, 30_000]);
+        paid.server.stop_after(u64::MAX);
+        if has_webhook {
+            check!(tell(&paid.server, &won).await => 200);
+        }
+        paid.server.recover().await;
+
+        paid.expect(0, "VALID").await;
+    }
+}

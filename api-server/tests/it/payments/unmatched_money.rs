@@ -284,3 +284,49 @@ async fn comparison_reads_all_pages_of_paypals_disputes_and_transactions() {
     http!(server, "organiser" GET "/bookings/{booking}" => .chargebacks len 1);
     assert_eq!(fake.account(&booking).await.refunded, 2_000);
 }
+
+#[tokio::test]
+async fn change_that_keeps_failing_does_not_stop_the_comparison_and_is_retried_by_itself() {
+    let order = Order::paid().await;
+    let Order { psp, server, id } = &order;
+    let other = server.buy(&server.event().await, "bob").await;
+    let last = server.buy(&server.event().await, "cy").await;
+    for (dispute, intent) in [("dp_0", "pi_0"), ("dp_1", "pi_1"), ("dp_2", "pi_2")] {
+        psp.dispute(dispute, intent, PRICE, "lost");
+    }
+
+    let unreadable = &server.cluster.faults.unreadable_booking;
+    *unreadable.lock().unwrap() = Some(other.id().parse().unwrap());
+    compare(server).await;
+    for booking in [id.clone(), last.id()] {
+        http!(server, "organiser" GET "/bookings/{booking}" => .tickets[0].status == "VOID");
+    }
+
+    // The next comparison is not due yet.
+    operations::until_idle(&server.app).await;
+    *unreadable.lock().unwrap() = None;
+    operations::round(&server.app, Duration::from_secs(60)).await;
+    http!(server, "organiser" GET "/bookings/{other}" => .tickets[0].status == "VOID");
+}
+
+#[tokio::test]
+async fn report_lists_the_unmatched_money_of_its_events_beside_the_totals() {
+    let order = Order::paid().await;
+    let Order { psp, server, id } = &order;
+    let event = http!(server, "alice" GET "/bookings/{id}").text_at("/eventId").to_owned();
+    let other = server.event().await;
+    psp.refund_manually("pi_0", 10_000);
+    order.deliver_last_webhook().await;
+
+    let row = json!({"kind": "refund", "resolved": false, "eventId": event, "reference": "re_0",
+        "currency": "USD", "amount": -100.0});
+    let (path, long_ago) = (format!("/reports/treasurer?event={event}"), "to=2001-01-01");
+    http!(server, "organiser" GET "{path}" => .unmatched == [row], .currencies[0].total.total == 160.0);
+    http!(server, "organiser" GET "{path}&{long_ago}" => .unmatched len 1);
+    http!(server, "organiser" GET "{path}&format=csv" => has "Unmatched money,re_0,USD,,,,,,,-100.00,,,,");
+    http!(server, "organiser" GET "/reports/treasurer?event={other}" => .unmatched == null);
+
+    decide(server, 0, Resolved).await;
+    http!(server, "organiser" GET "{path}" => .unmatched[0].resolved == true);
+    http!(server, "organiser" GET "{path}&{long_ago}" => .unmatched == null);
+}

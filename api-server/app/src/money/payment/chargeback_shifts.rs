@@ -5,13 +5,12 @@
 //! The code handles these failures:
 //! - The server dies between two commands: another one finishes the operation. Until then the refund is withheld, and
 //!   everybody who pays or shows it comes here first.
+//! - A shard stays down: each caller first takes up the open operation, so that retries store no further ones.
 //! - Two servers shift at once, or a booking changes meanwhile: the purchase is read again after each round.
 //! - The chargeback is reversed meanwhile: the reversal sends the shifts too, once its givers can give no more.
 
 use api_base::problem::Problem;
 use api_domain::purchase::Purchase;
-use futures_util::FutureExt as _;
-use futures_util::future::BoxFuture;
 use rowlock_client::chargebacks::SHIFT_ROUNDS_MAX;
 use rowlock_client::key::request_key;
 use rowlock_client::types::{BookingId, OrganisationId};
@@ -20,7 +19,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::access::{find, purchases};
 use crate::app::App;
-use crate::operations::{self, Goal, Next, Origin, Run, Subject};
+use crate::operations::{self, Origin, Run, ShortChange, Subject};
 use crate::purchase;
 
 /// The payment whose chargebacks an operation changes.
@@ -65,14 +64,30 @@ pub(crate) async fn shift(app: &App, purchase: Purchase) -> Result<Purchase, Err
     let app = &app.for_attempt(None);
 
     let target = Target::of(app, &purchase).await?;
-    let origin = Origin { key: request_key(), by: CLUSTER };
-    let shifted = operations::perform(app, origin, ShiftChargebacks { target }).await;
+    let shifted = Box::pin(shift_in_operation(app, target)).await;
     shifted.map_err(|problem| Error::Unavailable { reason: problem.detail })?;
 
     purchases::read(app, target.booking()).await
 }
 
-/// Sends shifts until the purchase needs no more. It is a step of any operation that changes chargebacks.
+async fn shift_in_operation(app: &App, target: Target) -> Result<(), Problem> {
+    let subject = target.subject();
+    let open = operations::open_for(app, subject).await?;
+
+    // It may be that of another date, so this booking can need shifts of its own afterwards.
+    if let Some(other) = open.iter().find(|other| other.kind == ShiftChargebacks::NAME) {
+        operations::earlier::<ShiftChargebacks>(app, subject, other.key, 0).await?;
+        if purchases::read(app, target.booking()).await?.next_shifts().is_empty() {
+            return Ok(());
+        }
+    }
+
+    let origin = Origin { key: request_key(), by: CLUSTER };
+    operations::perform(app, origin, ShiftChargebacks { target }).await
+}
+
+/// Sends shifts until the purchase needs no more. It is a step of any operation that changes chargebacks, which
+/// must not end before that. So it reports a refusal as an outage.
 pub(crate) async fn send_all(app: &App, mut purchase: Purchase) -> Result<(), Error> {
     for _ in 0..SHIFT_ROUNDS_MAX {
         let changes = purchase.next_shifts();
@@ -82,8 +97,12 @@ pub(crate) async fn send_all(app: &App, mut purchase: Purchase) -> Result<(), Er
 
         for change in changes {
             let applied = purchase::apply(app, change, request_key()).await;
-            if let Some((_, error)) = applied.failure {
-                return Err(error);
+            match applied.failure {
+                None => {}
+                Some((_, Error::Refused(refusal))) => {
+                    return Err(Error::Unavailable { reason: refusal.code.as_str().to_owned() });
+                }
+                Some((_, error)) => return Err(error),
             }
         }
         purchase = purchases::read(app, purchase.named().id).await?;
@@ -96,39 +115,22 @@ pub(crate) struct ShiftChargebacks {
     target: Target,
 }
 
-impl Goal for ShiftChargebacks {
-    const KIND: &'static str = "shift-chargebacks";
-    type State = ();
-    type Outcome = ();
+impl ShortChange for ShiftChargebacks {
+    const NAME: &'static str = "shift-chargebacks";
+    const ANNOUNCES: bool = false;
 
-    fn subject(&self) -> Subject {
+    fn record(&self) -> Subject {
         self.target.subject()
     }
 
-    fn organisation(&self) -> Option<OrganisationId> {
+    fn desk(&self) -> Option<OrganisationId> {
         self.target.organisation()
     }
 
-    fn is_exclusive(&self) -> bool {
-        false
-    }
-
-    fn waits_for_upgrade(&self) -> bool {
-        false
-    }
-
-    fn advance<'a>(
-        &'a self,
-        _state: &'a mut (),
-        run: &'a Run,
-    ) -> BoxFuture<'a, Result<Next<()>, Problem>> {
-        let step = async move {
-            // A shift names its sum, so it needs no journal.
-            let app = &run.app.without_record();
-            let purchase = purchases::read(app, self.target.booking()).await?;
-            Box::pin(send_all(app, purchase)).await?;
-            Ok(Next::Finished(()))
-        };
-        step.boxed()
+    async fn change(&self, run: &Run) -> Result<(), Problem> {
+        // A shift names its sum, so it needs no journal.
+        let app = &run.app.without_record();
+        let purchase = purchases::read(app, self.target.booking()).await?;
+        Ok(Box::pin(send_all(app, purchase)).await?)
     }
 }

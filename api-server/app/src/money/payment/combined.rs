@@ -121,41 +121,7 @@ pub(super) async fn join(
     let mut pairs =
         joined.iter().filter_map(|now| Some((shown.iter().find(|part| part.id == now.id)?, now)));
     let unchanged = pairs.try_for_each(|(shown, now)| check_unchanged(shown, now));
-    abort_unless(app, order, unchanged).await?;
-
-    match joined.first() {
-        Some(part) => check_renewal(app, order, part).await,
-        None => Ok(()),
-    }
-}
-
-/// Fails the attempt if it is for a renewal whose dates differ. All parts must have joined.
-async fn check_renewal(
-    app: &App,
-    order: &CombinedOrder,
-    any_date: &StoredOrder,
-) -> Result<(), Problem> {
-    if any_date.ledger.season.as_ref().is_none_or(|it| !it.renewal) {
-        return Ok(());
-    }
-    let checked = Box::pin(check_same_places(app, order)).await;
-    abort_unless(app, order, checked).await
-}
-
-/// Operations keep a renewal's dates alike, but a server of an earlier release or a restore can leave them different.
-async fn check_same_places(app: &App, order: &CombinedOrder) -> Result<(), Problem> {
-    let reads =
-        Vec::from_iter(order.shares.iter().map(|it| Box::pin(app.inventory.order(it.booking))));
-    let dates = try_join_all(reads).await?;
-
-    let records = dates.iter().filter_map(|date| date.value.ledger.season.as_deref());
-    let places = Vec::from_iter(records.map(|record| (&record.seats, &record.standing)));
-    if places.iter().all(|own| Some(own) == places.first()) {
-        return Ok(());
-    }
-
-    let detail = "the renewal has changed, and nothing was charged; check it, and pay again";
-    Err(Problem::new(ErrorCode::BookingStateConflict, detail))
+    abort_unless(app, order, unchanged).await
 }
 
 /// Counts the collisions of one request. Two requests collide if they pay for the same holds at once with different leads:
@@ -263,10 +229,6 @@ pub(crate) async fn sell(
 
         let order = found.as_lead().cloned().ok_or(Error::Unknown)?;
         if order.prepared {
-            // The request that prepared it may have stopped before its check.
-            if order.payment.is_none() {
-                Box::pin(check_renewal(app, &order, &found)).await?;
-            }
             break order;
         }
         abort_unless(app, &order, check_unchanged(lead, &found)).await?;

@@ -9,6 +9,7 @@
 //!
 //! The code handles these failures:
 //! - The server dies, or the provider does not answer: the page is read again, and handling a change twice does no harm.
+//! - One change can't be handled: it gets an operation of its own, which is retried, and the comparison goes on.
 //! - The provider lists a change hours late: consecutive periods overlap.
 //! - The provider refuses a list: the other lists are read, and the next comparison covers the same period again.
 //! - The server lacks a provider that others have, or a restore is not reconciled yet: the comparison waits.
@@ -18,14 +19,14 @@ use std::time::Duration;
 
 use api_base::problem::Problem;
 use api_base::time;
-use api_payments::provider::{Changes, with_timeout};
+use api_payments::provider::{Changes, ProviderWebhook, RefundReport, with_timeout};
 use api_payments::traffic::Work;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use rowlock_client::CLUSTER;
 use rowlock_client::types::ShardId;
-use rowlock_proto::RequestKey;
 use rowlock_proto::lost_sales::page_name;
+use rowlock_proto::{ErrorCode, RequestKey};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
@@ -33,7 +34,7 @@ use super::reconcile::consumer_with_more_providers;
 use super::unmatched::{self, Source};
 use super::{after_restore, provider_webhooks, quota};
 use crate::app::App;
-use crate::operations::{self, Goal, Next, Origin, Run, Subject};
+use crate::operations::{self, Goal, Next, Origin, Run, ShortChange, Subject};
 
 const HOUR_MS: u64 = 60 * 60 * 1_000;
 const INTERVAL_MS: u64 = 24 * HOUR_MS;
@@ -45,13 +46,23 @@ const PERIOD_MS_MAX: u64 = 29 * INTERVAL_MS;
 const POSTPONEMENT_MS: u64 = 2 * HOUR_MS;
 /// A step stores its progress after this time, so that a page which waits for the quota does not look overdue.
 const STEP_TIME_MAX: Duration = Duration::from_secs(20);
+/// Limit of the changes that are retried by themselves. So many fail only in an outage, for which the comparison waits.
+const RETRIED_MAX: usize = 100;
 /// All servers begin the operation under this key, so there is only one.
 const KEY: RequestKey = RequestKey(1);
+
+fn subject() -> Subject {
+    Subject::new(unmatched::slot(), u128::from_be_bytes(page_name(0)))
+}
+
+const fn source_of(is_history: bool) -> Source {
+    if is_history { Source::History } else { Source::Comparison }
+}
 
 /// Begins the comparison, once the shard of the list can store it.
 pub(crate) async fn adopt(app: App, shard: ShardId) -> Result<(), Problem> {
     let goal = ComparePayments { since_ms: time::now_ms() };
-    let subject = goal.subject();
+    let subject = subject();
 
     // The sandbox makes no HTTP calls, and moves no money.
     if app.provider.traffic().is_empty()
@@ -102,7 +113,7 @@ impl Goal for ComparePayments {
     type Outcome = ();
 
     fn subject(&self) -> Subject {
-        Subject::new(unmatched::slot(), u128::from_be_bytes(page_name(0)))
+        subject()
     }
 
     fn advance<'a>(
@@ -174,7 +185,6 @@ impl Pass {
     /// Handles changes of the page at the cursor. Returns true once the last page is done.
     async fn advance(&mut self, app: &App) -> Result<bool, Problem> {
         let deadline = Instant::now() + STEP_TIME_MAX;
-        let source = if self.is_history { Source::History } else { Source::Comparison };
 
         let turn = quota::await_turn(app, Work::Comparison).await;
         let listing = with_timeout(app.provider.changes(self.start_ms..self.end_ms, &self.cursor));
@@ -185,7 +195,7 @@ impl Pass {
         while let Some(webhook) = page.webhooks.get(self.handled) {
             // One change often has several events.
             if !page.webhooks[..self.handled].contains(webhook) {
-                Box::pin(provider_webhooks::handle_listed(app, webhook.clone(), source)).await?;
+                Box::pin(self.handle(app, webhook)).await?;
             }
 
             self.handled += 1;
@@ -198,5 +208,89 @@ impl Pass {
         let Some(next) = page.next else { return Ok(true) };
         (self.cursor, self.handled) = (next, 0);
         Ok(false)
+    }
+
+    /// Handles one change, or else leaves it to an operation of its own.
+    async fn handle(&self, app: &App, webhook: &ProviderWebhook) -> Result<(), Problem> {
+        let source = source_of(self.is_history);
+        let handling = provider_webhooks::handle_listed(app, webhook.clone(), source);
+        let Err(problem) = Box::pin(handling).await else { return Ok(()) };
+        let Some(object) = ProviderObject::of(webhook) else { return Err(problem) };
+
+        if operations::open_for(app, subject()).await?.len() > RETRIED_MAX {
+            return Err(problem);
+        }
+
+        let code = problem.code().as_str();
+        tracing::warn!(?object, code, "comparing a change at the provider failed, and is retried");
+
+        // A page that is read again finds the operation under the same key.
+        let goal = CompareChange { object, is_history: self.is_history };
+        let key = RequestKey(operations::fingerprint(&(self.end_ms, &goal)).into());
+        operations::start(app, Origin { key, by: CLUSTER }, goal).await.map(drop)
+    }
+}
+
+/// The object at the provider that a change is about.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+enum ProviderObject {
+    Intent(String),
+    Dispute(String),
+    /// The refunds of an intent, and the id of one that is said to have failed.
+    Refunds { intent: String, failed: Option<String> },
+}
+
+impl ProviderObject {
+    fn of(webhook: &ProviderWebhook) -> Option<Self> {
+        Some(match webhook.clone() {
+            ProviderWebhook::Intent { id, .. } => Self::Intent(id),
+            ProviderWebhook::Dispute(id) => Self::Dispute(id),
+            ProviderWebhook::Refunds { intent, report: Some(RefundReport::Failed { id }) } => {
+                Self::Refunds { intent, failed: Some(id) }
+            }
+            ProviderWebhook::Refunds { intent, .. } => Self::Refunds { intent, failed: None },
+            ProviderWebhook::Other => return None,
+        })
+    }
+
+    /// Returns a webhook that makes a server read the object.
+    fn into_webhook(self) -> ProviderWebhook {
+        match self {
+            Self::Intent(id) => {
+                ProviderWebhook::Intent { id, booking: String::new(), may_be_charged: true }
+            }
+            Self::Dispute(id) => ProviderWebhook::Dispute(id),
+            Self::Refunds { intent, failed } => {
+                let report = failed.map(|id| RefundReport::Failed { id });
+                ProviderWebhook::Refunds { intent, report }
+            }
+        }
+    }
+}
+
+/// Handles one change that has failed in a comparison. If it keeps failing, it is reported as overdue.
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct CompareChange {
+    object: ProviderObject,
+    is_history: bool,
+}
+
+impl ShortChange for CompareChange {
+    const NAME: &'static str = "compare-change";
+    const ANNOUNCES: bool = false;
+
+    fn record(&self) -> Subject {
+        subject()
+    }
+
+    async fn change(&self, run: &Run) -> Result<(), Problem> {
+        let (app, webhook) = (&run.app.for_attempt(None), self.object.clone().into_webhook());
+        let handling = provider_webhooks::handle_listed(app, webhook, source_of(self.is_history));
+
+        // Nobody waits for the outcome, so a refusal would end the operation unseen.
+        Box::pin(handling).await.map_err(|problem| match problem.status().is_server_error() {
+            true => problem,
+            false => Problem::new(ErrorCode::Unavailable, problem.detail),
+        })
     }
 }

@@ -1,14 +1,15 @@
 //! Brings a purchase's chargebacks to the money that its provider's disputes have taken. `api_domain::purchase` decides the
 //! commands.
 //!
-//! The provider is read first, and the operation stores its answer. So a provider that is down holds up no other change of
-//! the purchase.
+//! The operation reads the provider once it has the purchase to itself, and stores the answer. It gives up if the provider
+//! is down, so that it holds up no other change of the purchase.
 //!
 //! The code handles these failures:
 //! - Webhooks are repeated or reordered: only the provider's current amount counts.
 //! - One dispute replaces another, and is reported first: all disputes of the charge are read, and those that have
 //!   fallen make room.
 //! - A dispute changes while a slower server records its old amount: whoever has changed anything reads it again.
+//! - A dispute changes while an operation has its old amount: its webhook finishes that operation before it compares.
 //! - The server dies between two commands: another one finishes the operation, or before the upgrade is finalised the
 //!   repeated webhook does. Until then, `dispute_lookup` withholds a refund that would be too large.
 //! - The bookings have no room for all that the bank took: the rest is listed as unmatched money.
@@ -46,27 +47,20 @@ pub(super) async fn record(
     reported: &Dispute,
     source: Source,
 ) -> Result<(), Problem> {
-    let retry = |detail: &str| {
-        Problem::new(ErrorCode::PaymentProviderDown, format!("{detail}; send the webhook again"))
-    };
-
     for _ in 0..ROUNDS_MAX {
+        // An open operation may be about to record an earlier amount, which would then stay.
         let purchase = chargebacks::read(app, booking.id).await?;
-        let mut ids = purchase.dispute_ids();
-        ids.insert(reported.id.clone());
-
-        let disputes = dispute_lookup::read(app, &booking.intent, &ids).await.map_err(|error| {
-            tracing::warn!(booking = %booking.id, %error, "reading a dispute failed");
-            retry("the payment provider is not responding")
-        })?;
-        let disputes = Vec::from_iter(disputes.into_iter().map(DisputedAmount::from));
+        if operations::settle(app, purchase.root().id.into()).await? {
+            continue;
+        }
+        let disputes = Box::pin(read_disputes(app, &purchase, &reported.id)).await?;
 
         if source != Source::Webhook && may_be_recorded_by_staff(&purchase, reported, &disputes) {
             let listing = list_rests(app, &purchase, &disputes, RECORDED_BY_STAFF_NOTE);
             return Ok(Box::pin(listing).await?);
         }
 
-        if !Box::pin(follow(app, &purchase, &disputes)).await? {
+        if !Box::pin(follow(app, &purchase, &reported.id, &disputes)).await? {
             Box::pin(list_rests(app, &purchase, &disputes, unmatched::NO_ROOM_NOTE)).await?;
 
             // A reversal that was not stored may have yet to reach the dates that deducted its chargeback.
@@ -74,7 +68,28 @@ pub(super) async fn record(
             return Ok(());
         }
     }
-    Err(retry("the dispute keeps changing"))
+    Err(retry_problem("the dispute keeps changing"))
+}
+
+fn retry_problem(detail: &str) -> Problem {
+    Problem::new(ErrorCode::PaymentProviderDown, format!("{detail}; send the webhook again"))
+}
+
+/// Reads the dispute with the id `reported` from the provider, and those that the purchase has recorded.
+async fn read_disputes(
+    app: &App,
+    purchase: &Purchase,
+    reported: &str,
+) -> Result<Vec<DisputedAmount>, Problem> {
+    let booking = purchase.named();
+    let mut ids = purchase.dispute_ids();
+    ids.insert(reported.to_owned());
+
+    let disputes = dispute_lookup::read(app, &booking.intent, &ids).await.map_err(|error| {
+        tracing::warn!(booking = %booking.id, %error, "reading a dispute failed");
+        retry_problem("the payment provider is not responding")
+    })?;
+    Ok(disputes.into_iter().map(DisputedAmount::from).collect())
 }
 
 /// True if the purchase lacks the reported dispute, but has a chargeback that the provider does not know.
@@ -108,6 +123,7 @@ async fn list_rests(
 async fn follow(
     app: &App,
     purchase: &Purchase,
+    reported: &str,
     disputes: &[DisputedAmount],
 ) -> Result<bool, Problem> {
     let disputable = chargebacks::disputable(app, purchase).await?;
@@ -120,7 +136,7 @@ async fn follow(
     }
 
     let target = Target::of(app, purchase).await?;
-    let goal = FollowDisputes { target, disputes: disputes.to_vec() };
+    let goal = FollowDisputes { target, reported: reported.to_owned() };
     operations::perform(app, Origin { key: request_key(), by: CLUSTER }, goal).await
 }
 
@@ -189,11 +205,14 @@ impl From<Dispute> for DisputedAmount {
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct FollowDisputes {
     target: Target,
-    disputes: Vec<DisputedAmount>,
+    /// The id of the dispute that has changed.
+    reported: String,
 }
 
 #[derive(Debug, Default, Deserialize, Serialize)]
 pub(crate) struct Progress {
+    /// The provider's answer, which the first step stores together with the first correction.
+    disputes: Option<Vec<DisputedAmount>>,
     /// A correction is stored before it begins, so that all its parts get one reference, and cause one email.
     next: Option<Correction>,
     corrections: u32,
@@ -204,7 +223,7 @@ impl FollowDisputes {
     /// correction the cluster keeps refusing in part.
     const CORRECTIONS_MAX: u32 = 16;
 
-    async fn step(&self, app: &App, progress: &mut Progress) -> Result<Next<bool>, Error> {
+    async fn step(&self, app: &App, progress: &mut Progress) -> Result<Next<bool>, Problem> {
         let id = self.target.booking();
 
         let mut may_go_on = true;
@@ -215,9 +234,16 @@ impl FollowDisputes {
         }
 
         let purchase = chargebacks::read(app, id).await?;
-        if may_go_on {
+        if progress.disputes.is_none() {
+            match Box::pin(read_disputes(app, &purchase, &self.reported)).await {
+                Ok(disputes) => progress.disputes = Some(disputes),
+                Err(problem) => return Ok(Next::Refused(problem)),
+            }
+        }
+
+        if let Some(disputes) = progress.disputes.as_deref().filter(|_| may_go_on) {
             let disputable = chargebacks::disputable(app, &purchase).await?;
-            progress.next = next_correction(&purchase, &self.disputes, disputable);
+            progress.next = next_correction(&purchase, disputes, disputable);
         }
         if progress.next.is_some() {
             let done = progress.corrections;
@@ -256,6 +282,6 @@ impl Goal for FollowDisputes {
         run: &'a Run,
     ) -> BoxFuture<'a, Result<Next<bool>, Problem>> {
         // An order takes a reference once, so the commands need no journal.
-        async move { Ok(Box::pin(self.step(&run.app.without_record(), progress)).await?) }.boxed()
+        async move { Box::pin(self.step(&run.app.without_record(), progress)).await }.boxed()
     }
 }

@@ -13,6 +13,7 @@
 
 pub mod events;
 mod movements;
+pub mod unmatched;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -10,7 +10,8 @@ use api_domain::ticket::{Action, are_tickets_withheld};
 
 use super::Notification;
 use super::words::{
-    Words, card_sentence, chargeback_sentence, review_sentence, words_for_refunded_tickets,
+    Words, card_sentence, chargeback_sentence, recall_sentence, review_sentence,
+    words_for_refunded_tickets,
 };
 use crate::app::App;
 use crate::brand::email_body::{self, Block};
@@ -59,6 +60,8 @@ pub(in crate::notify) fn combined_email(
     } else if is_reinstated {
         let Words { heading, intro, .. } = first.words();
         (heading.to_owned(), intro)
+    } else if trigger.is_recall() {
+        (all_dates, recall_sentence().to_owned())
     } else if trigger == Trigger::Sold {
         let total = money::display(dates.iter().map(|it| it.0.total).sum::<u64>(), &order.currency);
         (all_dates, t!("Thank you for your order of {0}. Each date has its own tickets.", total))

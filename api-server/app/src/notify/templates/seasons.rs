@@ -12,7 +12,7 @@ use api_domain::owner::StoredOrder;
 use api_domain::places::{PlaceKind, places};
 use rowlock_client::types::{BookingState, Event, EventState};
 
-use super::words::Words;
+use super::words::{Words, recall_sentence};
 use super::{CODES_MAX, Notification, PDF};
 use crate::app::App;
 use crate::auth::orders;
@@ -288,6 +288,7 @@ pub(in crate::notify) fn season_email(
                 Notification::new(app, trigger, date, order.user, base_url).words();
             (heading, Some(intro))
         }
+        _ if trigger.is_recall() => (usual_heading, Some(recall_sentence().to_owned())),
         _ => (usual_heading, Some(t!("Thank you for joining us for the season.").to_owned())),
     };
     let mut email =

@@ -11,7 +11,7 @@ use rowlock_client::types::Event;
 
 use super::Notification;
 use crate::notify::details::{Kept, OtherOrder};
-use crate::notify::purchases::chargeback_caveat;
+use crate::notify::purchases::open_amount_sentence;
 use crate::notify::trigger::{Reschedule, Trigger, is_set_against};
 
 pub(super) struct Words {
@@ -35,6 +35,13 @@ pub(super) fn words_for_refunded_tickets() -> (&'static str, String) {
 pub(super) fn chargeback_sentence() -> &'static str {
     t!(
         "The bank has taken back money for this order, so its tickets no longer work. If that is a mistake, contact the organiser."
+    )
+}
+
+/// Tells a buyer why they get their tickets again after a recall.
+pub(super) fn recall_sentence() -> &'static str {
+    t!(
+        "The organiser has returned the tickets of this order to you, with new codes. The old codes no longer work."
     )
 }
 
@@ -68,6 +75,7 @@ impl Notification<'_> {
             Trigger::Sold | Trigger::Resent { .. } => {
                 let intro = match &self.details.moved_from {
                     _ if !has_tickets => self.no_tickets_sentence().to_owned(),
+                    _ if self.trigger.is_recall() => recall_sentence().to_owned(),
                     Some(old) => t!(
                         "Your tickets have been moved from {0} to {1}. Here are the new ones.",
                         date_of(&old.event),
@@ -186,13 +194,8 @@ impl Notification<'_> {
 
     /// Says what happens to each part of the refund; empty if no money goes anywhere.
     fn money_back(&self) -> String {
-        // The chargebacks of other dates may still lower the refund, so an amount could be too large.
-        if matches!(self.trigger, Trigger::Refunded { .. })
-            && !self.details.is_refund_deducted
-            && has_links(self.booking, self.ledger)
-            && let Some(caveat) = chargeback_caveat(self.booking)
-        {
-            return paragraph(&[t!("Your order shows what you get back."), &caveat]);
+        if self.details.is_amount_open {
+            return open_amount_sentence().to_owned();
         }
 
         let amount = |minor: u64| money::display(minor, &self.booking.currency);
@@ -219,9 +222,6 @@ impl Notification<'_> {
                 ),
                 (false, _) => t!("You get {0} back, to the payment method that you used.", rest),
             });
-        }
-        if !sentences.is_empty() && has_links(self.booking, self.ledger) {
-            sentences.extend(chargeback_caveat(self.booking));
         }
         sentences.join(" ")
     }

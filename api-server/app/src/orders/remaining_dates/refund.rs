@@ -26,11 +26,13 @@ use rowlock_client::budgets::DAY_MS;
 use rowlock_client::refunds::BookingRefund;
 use rowlock_client::types::{Booking, BookingId, OrganisationId, RequestKey, Tender};
 use rowlock_client::{Answered, Error, Principal};
+use rowlock_facts::dates_change::{Kind, Mark};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::currency::round_cash;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
+use super::restored::{mark_of, set_mark};
 use super::{
     Changed, Found, Outcome, Scope, ScopedDate, answer, cash_step_of, earlier_outcome, find_dates,
     named_order, no_tickets, problem_of, progress, reason_for_skipping,
@@ -197,6 +199,7 @@ pub(crate) struct State {
     phase: Phase,
     /// The decision: each share, with the position of its date in the scope.
     shares: Vec<(usize, RefundShare)>,
+    mark: Option<Mark>,
     /// The time that the operation has waited for the provider.
     paying: Duration,
     outcome: Outcome,
@@ -216,6 +219,10 @@ impl Goal for RefundDates {
     type State = State;
     type Outcome = Outcome;
 
+    fn skipped(outcome: &Outcome) -> Option<String> {
+        outcome.first_reason()
+    }
+
     fn subject(&self) -> Subject {
         BookingId(self.scope.root).into()
     }
@@ -226,6 +233,10 @@ impl Goal for RefundDates {
 
     fn fingerprint(&self) -> u64 {
         operations::fingerprint(&self.request)
+    }
+
+    fn early_outcome(&self, state: &State) -> Option<Outcome> {
+        matches!(state.phase, Phase::Announcing).then(|| state.outcome.clone())
     }
 
     fn advance<'a>(
@@ -245,6 +256,7 @@ impl RefundDates {
                     Ok(shares) => shares,
                     Err(problem) => return Next::refused_unless_outage(problem),
                 };
+                state.mark = Box::pin(self.mark(&state.shares, run)).await?;
                 state.phase = Phase::Refunding(0);
                 Ok(progress(0, state.shares.len()))
             }
@@ -253,7 +265,9 @@ impl RefundDates {
                     return Box::pin(self.after_dates(state, run)).await;
                 };
                 let date = self.scope.dates.get(position).ok_or_else(Problem::internal)?;
+                Box::pin(set_mark(run, date.id(), state.mark.as_ref(), false)).await?;
                 if let Some(code) = Box::pin(self.refund_date(run, date, share, state)).await? {
+                    Box::pin(set_mark(run, date.id(), state.mark.as_ref(), true)).await?;
                     state.outcome.skip(date.id(), code);
                 }
 
@@ -266,6 +280,22 @@ impl RefundDates {
                 Ok(Next::Finished(state.outcome.clone()))
             }
         }
+    }
+
+    /// Returns the goal that refunds all unused tickets of the scope.
+    pub(super) fn of_tickets(scope: Scope, reason: String, block: bool) -> Self {
+        let (seats, include_used) = (Vec::new(), false);
+        let request = RefundRequest { seats, reason, block, include_used, amount: 0, paid: None };
+        Self { scope, request }
+    }
+
+    async fn mark(&self, shares: &[(usize, RefundShare)], run: &Run) -> Result<Option<Mark>, Error> {
+        let dates = shares.iter().filter_map(|(position, _)| self.scope.dates.get(*position));
+        let bookings = Vec::from_iter(dates.map(ScopedDate::id));
+
+        let RefundRequest { block, amount, .. } = self.request;
+        let kind = if amount == 0 { Kind::Tickets { block } } else { Kind::Amount };
+        mark_of(run, &self.scope, &bookings, (kind, time::now_ms())).await
     }
 
     async fn decide(&self, run: &Run) -> Result<Vec<(usize, RefundShare)>, Problem> {
@@ -303,18 +333,11 @@ impl RefundDates {
                 found => found?,
             };
             let date = Box::pin(scoped.load(app, found)).await?;
-            let is_short = |count: usize| matches!(share, RefundShare::Tickets(all) if count < all);
-
-            // An earlier runner has made it, and the reconciler pays it if that one did not.
-            let ledger = &date.order.ledger;
-            if let Some(made) = refund_part(&date.order, ledger, run.key) {
-                let count = made.first.places(ledger).len();
-                return Ok(is_short(count).then(|| reason_for_skipping(&date)));
-            }
-
-            let Some(refund) = date.refund(&self.request.order(), share) else {
-                return Ok(Some(reason_for_skipping(&date)));
+            let (refund, shortfall) = match next_step(&date, &self.request.order(), share, run.key) {
+                DateStep::Done(shortfall) => return Ok(shortfall),
+                DateStep::Refund(refund, shortfall) => (refund, shortfall),
             };
+
             if refund.amount != 0 {
                 // The receipt of the sale lists the price as it was before.
                 match Box::pin(receipts::store_due(app, id)).await {
@@ -325,12 +348,11 @@ impl RefundDates {
                 }
             }
 
-            let count = refund.places.len();
             let (seller, key) = (Principal::seller(run.by), part_key(run.key, id));
             match apply_to_date(app, id, DateCommand::Refund(refund), seller, key).await {
                 Ok(decided) => {
                     Box::pin(pay_out(run, &date.order, decided.booking, state)).await;
-                    return Ok(is_short(count).then(|| reason_for_skipping(&date)));
+                    return Ok(shortfall);
                 }
                 Err(Error::Refused(refusal)) => refused = Some(refusal.code),
                 Err(error) => return Err(error.into()),
@@ -351,6 +373,36 @@ impl RefundDates {
         state.phase = Phase::Announcing;
         Ok(progress(state.shares.len(), state.shares.len()))
     }
+}
+
+/// The work that is left on one date. Each has the reason if the date gives less than its share.
+enum DateStep {
+    Refund(BookingRefund, Option<ErrorCode>),
+    Done(Option<ErrorCode>),
+}
+
+/// Chooses the refund of one date's share, for the request with `key`.
+fn next_step(
+    date: &RemainingDate,
+    request: &BookingRefund,
+    share: RefundShare,
+    key: RequestKey,
+) -> DateStep {
+    let shortfall = |places: usize| {
+        matches!(share, RefundShare::Tickets(all) if places < all).then(|| reason_for_skipping(date))
+    };
+
+    // An earlier runner has made it, and the reconciler pays it if that one did not.
+    let ledger = &date.order.ledger;
+    if let Some(made) = refund_part(&date.order, ledger, key) {
+        return DateStep::Done(shortfall(made.first.places(ledger).len()));
+    }
+
+    let Some(refund) = date.refund(request, share) else {
+        return DateStep::Done(Some(reason_for_skipping(date)));
+    };
+    let missing = shortfall(refund.places.len());
+    DateStep::Refund(refund, missing)
 }
 
 /// Pays a refund as a part of the change, so that it causes no email of its own.
@@ -389,7 +441,11 @@ pub(in crate::orders) async fn announce_refund(
         if order.ledger.payout(part.first.number).is_some_and(|it| it.tender == Tender::Cash) {
             at_desk = round_cash(at_desk, cash_step_of(app, order.event).await?);
         }
-        refunded.push(RefundedDate { booking: order.booking.clone(), by_provider, at_desk });
+
+        let own = movements::refunds(order).filter(|refund| part.has_refund(refund.number));
+        let is_amount_open = notices::is_amount_open(&purchase, order, own);
+        let booking = order.booking.clone();
+        refunded.push(RefundedDate { booking, by_provider, at_desk, is_amount_open });
         changes.push((order.id, DateChange::Refund(part.first.number)));
     }
 

@@ -25,10 +25,12 @@ use futures_util::future::BoxFuture;
 use rowlock_client::reservations::{Reservation, WantedPlaces};
 use rowlock_client::types::{BookingId, ExchangeOrder, OrganisationId, RequestKey};
 use rowlock_client::{Answered, Error, Principal};
+use rowlock_facts::dates_change::{Kind, Mark};
 use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::restored::{mark_of, set_mark};
 use super::{
     Changed, Found, Outcome, Scope, ScopedDate, answer, earlier_outcome, find_dates, named_order,
     naming_date, no_tickets, problem_of, progress, reason_for_skipping, require_known,
@@ -153,6 +155,7 @@ pub(crate) struct State {
     phase: Phase,
     /// The decision: the bookings that get new seats.
     reserved: Vec<u128>,
+    mark: Option<Mark>,
     outcome: Outcome,
 }
 
@@ -176,6 +179,10 @@ impl Goal for ReseatDates {
     type State = State;
     type Outcome = Outcome;
 
+    fn skipped(outcome: &Outcome) -> Option<String> {
+        outcome.first_reason()
+    }
+
     fn subject(&self) -> Subject {
         BookingId(self.scope.root).into()
     }
@@ -186,6 +193,10 @@ impl Goal for ReseatDates {
 
     fn fingerprint(&self) -> u64 {
         self.fingerprint
+    }
+
+    fn early_outcome(&self, state: &State) -> Option<Outcome> {
+        matches!(state.phase, Phase::Announcing).then(|| state.outcome.clone())
     }
 
     fn advance<'a>(
@@ -204,7 +215,8 @@ impl ReseatDates {
             Phase::Reserving => {
                 match Box::pin(self.reserve(run)).await {
                     Ok(reserved) => {
-                        (state.reserved, state.phase) = (reserved, Phase::Exchanging(0))
+                        state.mark = Box::pin(self.mark(&reserved, run)).await?;
+                        (state.reserved, state.phase) = (reserved, Phase::Exchanging(0));
                     }
                     Err(problem) if problem.status().is_server_error() => return Err(problem),
                     Err(problem) => {
@@ -231,10 +243,12 @@ impl ReseatDates {
                 let Some((date, seats)) = self.dates().nth(done) else {
                     return Box::pin(self.after_dates(state, run)).await;
                 };
-                if state.reserved.contains(&date.booking)
-                    && let Some(code) = Box::pin(exchange(run, date, seats)).await?
-                {
-                    state.outcome.skip(date.id(), code);
+                if state.reserved.contains(&date.booking) {
+                    Box::pin(set_mark(run, date.id(), state.mark.as_ref(), false)).await?;
+                    if let Some(code) = Box::pin(exchange(run, date, seats)).await? {
+                        Box::pin(set_mark(run, date.id(), state.mark.as_ref(), true)).await?;
+                        state.outcome.skip(date.id(), code);
+                    }
                 }
 
                 // A former runner may have reserved seats for a date that this decision leaves out.
@@ -247,6 +261,23 @@ impl ReseatDates {
                 Ok(Next::Finished(state.outcome.clone()))
             }
         }
+    }
+
+    /// Returns the goal of an exchange that no caller repeats.
+    pub(super) const fn new(
+        scope: Scope,
+        taken: Vec<u32>,
+        new_seats: Vec<Option<Vec<u32>>>,
+        begun_ms: u64,
+    ) -> Self {
+        Self { scope, taken, new_seats, fingerprint: 0, begun_ms }
+    }
+
+    async fn mark(&self, reserved: &[u128], run: &Run) -> Result<Option<Mark>, Error> {
+        let bookings = Vec::from_iter(reserved.iter().copied().map(BookingId));
+        let reservation = self.reservation(run).id;
+        let kind = Kind::Exchange { taken: self.taken.clone(), reservation };
+        mark_of(run, &self.scope, &bookings, (kind, self.begun_ms)).await
     }
 
     fn reservation(&self, run: &Run) -> Reservation {

@@ -5,4 +5,5 @@ mod key_quotas;
 mod report_index;
 mod seat_maps;
 mod seats;
+mod silent_shards;
 mod single_flight;

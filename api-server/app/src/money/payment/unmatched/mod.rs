@@ -24,7 +24,7 @@ use crate::app::App;
 use crate::operations;
 
 pub(crate) const NO_ROOM_NOTE: &str =
-    "no booking can record this money as a chargeback, so reports lack it";
+    "no booking can record this money as a chargeback, so the totals of reports lack it";
 
 /// The way in which a server has learnt of a change at the provider.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

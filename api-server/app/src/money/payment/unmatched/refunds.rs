@@ -48,32 +48,45 @@ pub(in crate::money::payment) async fn compare(
     charge: &Charge,
 ) -> Result<(), Error> {
     let bookings = bookings_of(app, first).await?;
-    let decided = match bookings[0].state {
-        BookingState::RefundDue => charge.amount,
-        _ => decided_total(bookings.iter(), charge.lists_chargebacks),
-    };
-
     let mut recorded = Vec::new();
     for booking in &bookings {
         recorded.extend(Box::pin(recorded_refunds::read(app, booking)).await?);
     }
 
-    // The bookings' refunds deduct the oldest first, so the excess lies in the newest that none of them has asked for.
-    let mut others = Vec::from_iter(
-        charge.refunds.iter().filter(|refund| recorded.iter().all(|(id, _)| *id != refund.id)),
-    );
-    others.sort_by_key(|refund| (is_requested_by(&bookings, refund), Reverse(refund.created_ms)));
+    let recorded_ids = Vec::from_iter(recorded.iter().map(|(id, _)| id.as_str()));
 
-    let mut excess = charge.refunded().saturating_sub(decided);
     let mut list = List::default();
-    for refund in others {
-        let unmatched = if refund.is_effective { refund.amount.min(excess) } else { 0 };
-        excess -= unmatched;
-
-        let entry = entry_of(&bookings[0], unmatched).about(MoneyKind::Refund, &refund.id);
+    for (refund, amount) in unmatched_amounts(&bookings, &recorded_ids, charge) {
+        let entry = entry_of(&bookings[0], amount).about(MoneyKind::Refund, &refund.id);
         list.follow(app, entry, UNDECIDED_NOTE).await?;
     }
     Ok(())
+}
+
+/// Returns each refund of a charge that its bookings have not recorded, with the part that none of them has decided.
+fn unmatched_amounts<'a>(
+    bookings: &[Booking],
+    recorded_ids: &[&str],
+    charge: &'a Charge,
+) -> Vec<(&'a Entry, u64)> {
+    let decided = match bookings[0].state {
+        BookingState::RefundDue => charge.amount,
+        _ => decided_total(bookings.iter(), charge.lists_chargebacks),
+    };
+
+    // The bookings' refunds deduct the oldest first, so the excess lies in the newest that none of them has asked for.
+    let mut others =
+        Vec::from_iter(charge.refunds.iter().filter(|it| !recorded_ids.contains(&it.id.as_str())));
+    others.sort_by_key(|refund| (is_requested_by(bookings, refund), Reverse(refund.created_ms)));
+
+    let mut excess = charge.refunded().saturating_sub(decided);
+    let mut amounts = Vec::new();
+    for refund in others {
+        let unmatched = if refund.is_effective { refund.amount.min(excess) } else { 0 };
+        excess -= unmatched;
+        amounts.push((refund, unmatched));
+    }
+    amounts
 }
 
 /// The key of each refund that a server requests begins with its booking's id and a colon.
