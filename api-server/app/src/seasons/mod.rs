@@ -12,7 +12,6 @@ pub mod cards;
 pub mod concessions;
 pub mod creation;
 pub(crate) mod deadline;
-pub(crate) mod guards;
 pub(crate) mod hall_history;
 pub mod holds;
 mod labels;
