@@ -4,7 +4,8 @@ use std::cell::RefCell;
 
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
-use rowlock_proto::{EventId, OrganisationId, RequestKey, Slot, UserId, VenueId};
+use rowlock_proto::shard::hash64;
+use rowlock_proto::{BookingId, EventId, OrganisationId, RequestKey, Slot, UserId, VenueId};
 
 thread_local! {
     static SEEDED: RefCell<Option<StdRng>> = const { RefCell::new(None) };
@@ -20,6 +21,27 @@ pub fn seed(seed: Option<u64>) {
 pub fn request_key() -> RequestKey {
     let seeded = SEEDED.with_borrow_mut(|rng| rng.as_mut().map(|rng| rng.random()));
     RequestKey(seeded.unwrap_or_else(rand::random))
+}
+
+/// Returns the idempotency key for one booking's part of a change. Two bookings may be of one event, which takes a key
+/// only once.
+///
+/// The key's lower half is a checksum of its upper half, by which readers of the feed recognise a part. They send no
+/// email about it, because the request sends each person one for the whole change. Servers of different releases must
+/// agree on this formula.
+#[doc(hidden)]
+pub fn part_key(request: RequestKey, booking: BookingId) -> RequestKey {
+    with_checksum(hash64(&[request.to_bytes(), booking.to_bytes()].concat()))
+}
+
+#[doc(hidden)]
+pub fn is_part_key(key: RequestKey) -> bool {
+    u64::try_from(key.0 >> 64).is_ok_and(|upper| key == with_checksum(upper))
+}
+
+fn with_checksum(upper: u64) -> RequestKey {
+    let checksum = hash64(&[b"part of a purchase".as_slice(), &upper.to_be_bytes()].concat());
+    RequestKey((u128::from(upper) << 64) | u128::from(checksum))
 }
 
 /// An event id that no other event has.

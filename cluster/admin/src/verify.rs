@@ -1,19 +1,27 @@
 //! Brings the replicas of each shard to one revision, compares them, and audits them.
 
 pub mod chargebacks;
+pub mod dates;
 mod halls;
 pub mod purchases;
 pub mod renewals;
+pub mod runs;
+pub mod seasons;
 pub mod shares;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use rowlock_client::operations::Operation;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use rowlock_client::operations::{Operation, OperationFilter};
+use rowlock_client::types::{Event, EventId, EventState};
+use rowlock_client::{Client, Error};
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::error::causes;
-use rowlock_proto::v1;
+use rowlock_facts::attributes::{self, AttributesOf};
+use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::wire::FromWire as _;
+use rowlock_proto::{BookingId, Slot, v1};
 use serde::Serialize;
 
 use crate::{integrity, majority, operations};
@@ -25,6 +33,11 @@ const LISTEN_WAIT: Duration = Duration::from_secs(5);
 const POLL: Duration = Duration::from_millis(200);
 /// Timeout of one digest while its replica catches up.
 const DIGEST_WAIT_MS: u32 = 2_000;
+const CALL_TIMEOUT: Duration = Duration::from_secs(5);
+const CONCURRENT_READS_MAX: usize = 16;
+
+/// The lines that describe one divided change.
+pub type Finding = Vec<String>;
 
 #[derive(Debug, Default, Serialize)]
 pub struct Report {
@@ -41,6 +54,12 @@ pub struct Report {
     pub divided_renewals: usize,
     /// Halls whose change of the seating plan has reached only some dates.
     pub divided_halls: usize,
+    /// Purchases in which a refund or an exchange of the remaining dates has reached only some.
+    pub divided_dates: usize,
+    /// Gaps in the dates that a change of a run has reached.
+    pub divided_runs: usize,
+    /// Seasons whose facts differ from the records on their dates.
+    pub divided_seasons: usize,
     pub overdue_operations: usize,
 }
 
@@ -97,14 +116,22 @@ pub async fn run(context: &Context) -> anyhow::Result<Report> {
     }
     // A shard that is missing or damaged would make the shares of the others look wrong.
     if report.problems.is_empty() {
-        if let Err(error) = Box::pin(compare_bookings(&endpoints, &mut report)).await {
-            report.problems.push(causes(&error));
-        }
+        let purchases = match Box::pin(compare_bookings(&endpoints, &mut report)).await {
+            Ok(purchases) => purchases,
+            Err(error) => {
+                report.problems.push(causes(&error));
+                Vec::new()
+            }
+        };
 
         // A sealed cluster answers no queries about its events, and its successor has the same halls.
         let mut alarms = statuses.iter().flat_map(|status| &status.alarms);
         if !alarms.any(|alarm| ["sealed", "superseded"].contains(&alarm.kind.as_str())) {
-            Box::pin(compare_halls(context, &endpoints, &mut report)).await;
+            // Unlike the other checks, these need leaders. The replicas are sound without them, so a failure is only noted.
+            if let Err(error) = Box::pin(compare_dates(&endpoints, &purchases, &mut report)).await {
+                let cause = causes(&error);
+                context.reporter.note(&format!("halls, runs and dates were not compared: {cause}"));
+            }
         }
     }
     report.ok = report.problems.is_empty();
@@ -149,22 +176,25 @@ impl Differences {
 }
 
 /// Compares the bookings that belong together across shards. They are not read at one moment, so a difference counts
-/// only if a second round shows it too.
-async fn compare_bookings(endpoints: &[String], report: &mut Report) -> anyhow::Result<()> {
+/// only if a second round shows it too. Returns the purchases that [`dates`] has to read.
+async fn compare_bookings(
+    endpoints: &[String],
+    report: &mut Report,
+) -> anyhow::Result<Vec<Vec<BookingId>>> {
     // Reading a large shard takes minutes. By a later time, an operation that was fresh when it was listed would be overdue.
     let now_ms = now_ms();
     let round = |replicas_max| async move {
         let lists = shares::read(endpoints, replicas_max).await?;
-        let found = Differences::of(&lists, now_ms);
+        let (found, purchases) = (Differences::of(&lists, now_ms), dates::with_parts(&lists));
 
         let open = lists.into_iter().flat_map(|list| list.operations);
         let open = open.filter_map(|operation| Operation::from_wire(operation).ok());
-        anyhow::Ok((found, operations::overdue_among(open, now_ms)))
+        anyhow::Ok((found, operations::overdue_among(open, now_ms), purchases))
     };
 
-    let (mut found, mut overdue) = round(1).await?;
+    let (mut found, mut overdue, with_parts) = round(1).await?;
     if !found.is_empty() || !overdue.is_empty() {
-        let (later, still_overdue) = round(usize::MAX).await?;
+        let (later, still_overdue, _) = round(usize::MAX).await?;
         found.keep_those_in(&later);
         overdue = still_overdue;
     }
@@ -181,22 +211,67 @@ async fn compare_bookings(endpoints: &[String], report: &mut Report) -> anyhow::
     report.problems.extend(purchases::problems(&found.purchases));
     report.problems.extend(chargebacks::problems(&found.chargebacks));
     report.problems.extend(renewals::problems(&found.renewals));
+    Ok(with_parts)
+}
+
+/// The events that have not begun and are not cancelled, each with its attributes.
+#[derive(Debug)]
+pub struct ComingDates {
+    pub events: Vec<Event>,
+    attributes: BTreeMap<EventId, AttributesOf<EventId>>,
+}
+
+impl ComingDates {
+    pub async fn read(client: &Client, now_ms: u64) -> Result<Self, Error> {
+        let mut events = client.events().await?;
+        events.retain(|date| date.spec.date_ms >= now_ms && date.state != EventState::Cancelled);
+
+        let reads = Vec::from_iter(events.iter().map(|date| attributes::read(client, date.id)));
+        let read: Vec<_> = stream::iter(reads).buffered(CONCURRENT_READS_MAX).try_collect().await?;
+        let attributes = events.iter().map(|date| date.id).zip(read).collect();
+        Ok(Self { events, attributes })
+    }
+}
+
+/// Compares the dates of each hall, purchase, run and season.
+async fn compare_dates(
+    endpoints: &[String],
+    purchases: &[Vec<BookingId>],
+    report: &mut Report,
+) -> anyhow::Result<()> {
+    let client = &Box::pin(crate::client(endpoints.to_vec(), CALL_TIMEOUT)).await?;
+    let coming = &ComingDates::read(client, now_ms()).await?;
+
+    let found = Box::pin(halls::divided(client, coming)).await?;
+    report.divided_halls = report.add(found, halls::ADVICE);
+
+    let found = Box::pin(dates::divided(client, purchases, &coming.events)).await?;
+    report.divided_dates = report.add(found, dates::ADVICE);
+
+    let found = Box::pin(runs::divided(client, coming)).await?;
+    report.divided_runs = report.add(found, runs::ADVICE);
+
+    let found = Box::pin(seasons::divided(client, coming)).await?;
+    report.divided_seasons = report.add(found, seasons::ADVICE);
     Ok(())
 }
 
-/// Unlike the other checks, this one needs leaders. The replicas are sound without it, so its failure is only noted.
-async fn compare_halls(context: &Context, endpoints: &[String], report: &mut Report) {
-    match halls::divided(endpoints, now_ms()).await {
-        Ok(divided) => {
-            report.divided_halls = divided.len();
-            report.problems.extend(halls::problems(&divided));
-        }
-        Err(error) => {
-            context
-                .reporter
-                .note(&format!("the halls' plans were not compared: {}", causes(&error)));
-        }
+impl Report {
+    /// Lists the first of the findings, and what to do about them. Returns their number.
+    fn add(&mut self, found: Vec<Finding>, advice: &str) -> usize {
+        let count = found.len();
+        self.problems.extend(found.into_iter().flatten().take(shares::PROBLEMS_MAX));
+        self.problems.extend((count > 0).then(|| advice.to_owned()));
+        count
     }
+}
+
+/// True if a subject has an open operation, so that its records may differ.
+async fn is_busy(client: &Client, (slot, subject): (Slot, u128)) -> Result<bool, Error> {
+    let shard = client.shard_of(slot);
+    let filter = OperationFilter { subject: Some(subject), ..OperationFilter::default() };
+    Ok(client.cluster_version(shard).await? >= ClusterVersion::V5
+        && !client.operations(shard, &filter).await?.is_empty())
 }
 
 fn now_ms() -> u64 {

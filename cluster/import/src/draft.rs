@@ -59,8 +59,6 @@ impl VenueDraft {
 pub struct EventDraft {
     pub id: EventId,
     pub spec: EventSpec,
-    /// The bytes of the map that `spec.map` names, shared by the events of a venue.
-    pub map_bytes: Arc<[u8]>,
 }
 
 /// The id of an event that a catalogue names by `source` and that is sold at `venue`. The same

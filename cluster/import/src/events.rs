@@ -29,7 +29,6 @@ use crate::draft::VenueDraft;
 use crate::load::{Loaded, find_events, load};
 use crate::sale::SaleRule;
 use crate::schedule::{self, Drafts, Terms};
-use crate::target::ClusterTarget;
 use crate::venue_rule::{Seating, VenueRule};
 use crate::{Refused, clashes, hall, preview, text};
 
@@ -184,8 +183,7 @@ pub async fn import(args: &ImportArgs, context: &Context) -> anyhow::Result<Repo
         }
         client => {
             if let Some(client) = client {
-                let target = ClusterTarget::new(client);
-                are_there = find_events(&target, &drafts.events)
+                are_there = find_events(client, &drafts.events)
                     .await
                     .context("check which events already exist")?;
             }
@@ -332,8 +330,8 @@ async fn put(
     reporter: Reporter,
 ) -> anyhow::Result<Loaded> {
     let progress = reporter.progress("importing events");
-    let target = ClusterTarget::new(client);
-    let loaded = load(&target, drafts.venues.values(), &drafts.events, publish, &progress).await;
+    let loading = load(client, drafts.venues.values(), &drafts.events, publish, &progress);
+    let loaded = Box::pin(loading).await;
     progress.finish_and_clear();
-    loaded.context("create the events (it is safe to run the import again)")
+    loaded.context("create the events")
 }

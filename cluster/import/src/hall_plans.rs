@@ -1,31 +1,27 @@
 //! Gives a venue and its coming dates the seating plan of a file (decision 0095).
 //!
-//! The change is the operation of [`hall_operation`]. This program runs it itself, since a cluster may have no API servers.
-//! If it is interrupted, an API server finishes the operation, and so does the next change of the venue's plan.
+//! The change is the operation of [`hall_operation`].
 
 use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow, bail};
-use jiff::Timestamp;
 use rowlock_client::key::request_key;
-use rowlock_client::operations::{Lease, Operation, OperationFilter, Runner, draft};
+use rowlock_client::operations::{Lease, Operation, draft, is_fenced};
 use rowlock_client::plan::change::PlanChange;
-use rowlock_client::transport::requests::Attempt;
 use rowlock_client::types::{Event, VenueId};
 use rowlock_client::{CLUSTER, Client};
 use rowlock_cluster_base::context::Context;
-use rowlock_facts::hall_operation::{self, Checked, Goal, Plans, Reach, State, Step};
-use rowlock_facts::{hall_changes, hall_renames};
-use rowlock_proto::RequestKey;
+use rowlock_facts::hall_operation::{self, ANNOUNCEMENT_KIND, Announcement, Checked, Goal, Plans, Reach, State, Step};
+use rowlock_facts::{hall_changes, hall_renames, incomplete_renewals};
 use rowlock_proto::seat_map::SeatMap;
-use rowlock_proto::shard::hash64;
-use rowlock_proto::version::ClusterVersion;
+use rowlock_proto::{OrganisationId, RequestKey, UserId};
 use serde::Serialize;
 
+use crate::operations::{self, UNFINISHED, now_ms};
 use crate::plan_changes::{self, EditArgs};
 
-const UNFINISHED: &str =
-    "the change has begun; an API server finishes it, and so does the same command";
+/// The consumer of the change feed that API servers register if they send emails.
+const EMAIL_CONSUMER: &str = "letters";
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct ChangeArgs {
@@ -93,7 +89,7 @@ pub async fn change(args: &ChangeArgs, context: &Context) -> anyhow::Result<Repo
         .map_err(|refusal| anyhow!("the renames {refusal}").context(refused))?;
 
     let plans = Plans::new(hall, plan.map, renames);
-    let events = hall_operation::coming_dates(&client, args.venue, now_ms()?).await;
+    let events = hall_operation::coming_dates(&client, args.venue, now_ms()).await;
     let events = events.context("list the events")?;
     let mut dates = Box::pin(check_dates(&client, &plans, &events, context)).await?;
     let conflicts = count_refused(&dates);
@@ -123,14 +119,6 @@ pub async fn change(args: &ChangeArgs, context: &Context) -> anyhow::Result<Repo
     Ok(Report { changed: true, conflicts: count_refused(&dates), dates, notes: plan.notes })
 }
 
-fn now_ms() -> anyhow::Result<u64> {
-    u64::try_from(Timestamp::now().as_millisecond()).context("read the clock")
-}
-
-fn runner() -> anyhow::Result<Runner> {
-    Ok(Runner { holder: hash64(&request_key().to_bytes()).max(1), now_ms: now_ms()? })
-}
-
 fn count_refused(dates: &[Date]) -> usize {
     dates.iter().filter(|it| it.outcome == Outcome::Refused).count()
 }
@@ -141,24 +129,18 @@ async fn finish_earlier_change(
     venue: VenueId,
     context: &Context,
 ) -> anyhow::Result<()> {
-    let shard = client.shard_of(venue.slot());
-    if client.cluster_version(shard).await.context("read the cluster version")? < ClusterVersion::V5
-    {
+    if !operations::are_available(client, venue.slot()).await? {
         bail!("this change needs cluster version 5; run `rowctl upgrade finalize` first");
     }
 
-    let filter = OperationFilter { subject: Some(venue.0), ..OperationFilter::default() };
-    let open = client.operations(shard, &filter).await.context("list the venue's operations")?;
-    let Some(earlier) = open.iter().find(|operation| operation.is_exclusive) else { return Ok(()) };
-
-    let failed = "finish an earlier change of the venue's plan; run the command again";
-    let found = client.operation(earlier.id).await.context(failed)?.value;
-    let Some(found) = found.filter(Operation::is_open) else { return Ok(()) };
-    if found.kind != hall_operation::KIND || state_of(&found)?.owes_emails() {
+    let open = operations::open(client, (venue.slot(), venue.0)).await?;
+    let Some(found) = open.into_iter().find(|it| it.is_exclusive) else { return Ok(()) };
+    if found.kind != hall_operation::KIND {
         bail!("an API server is changing the venue; try again once it has finished");
     }
 
-    let lease = Lease::take(client, found, runner()?).await.context(failed)?;
+    let failed = "finish an earlier change of the venue's plan; run the command again";
+    let lease = operations::take(client, found).await.context(failed)?;
     Box::pin(run(client, lease, context)).await.context(failed).map(drop)
 }
 
@@ -180,8 +162,14 @@ async fn check_dates(
 
     let mut dates = Vec::new();
     for event in events {
-        let checked = plans.check(client, event).await;
-        dates.push(describe(event, checked.with_context(|| format!("check {}", event.id))?));
+        let step = || format!("check {}", event.id);
+        let mut checked = plans.check(client, event).await.with_context(step)?;
+        if let Checked::Previewed(current, preview) = &mut checked {
+            let check = incomplete_renewals::check_plan(client, current, preview);
+            Box::pin(check).await.with_context(step)?;
+        }
+
+        dates.push(describe(event, checked));
         bar.inc(1);
     }
     bar.finish_and_clear();
@@ -194,9 +182,28 @@ async fn begin(client: &Client, goal: &Goal) -> anyhow::Result<Lease> {
     let mut operation = draft(subject, request_key(), CLUSTER, hall_operation::KIND, stored);
     (operation.organisation, operation.fingerprint) = (goal.organisation(), goal.fingerprint());
 
-    Lease::begin(client, operation, runner()?)
-        .await
-        .context("begin the change; run the command again")
+    operations::begin(client, operation).await.context("begin the change; run the command again")
+}
+
+/// Leaves the emails about a change to the API servers. `key` is the same for all runners of the change.
+async fn announce(
+    client: &Client,
+    announcement: &Announcement,
+    (key, user): (RequestKey, UserId),
+) -> anyhow::Result<()> {
+    let (hall, stored) = (VenueId(announcement.hall), serde_json::to_vec(announcement)?);
+    let operation = Operation {
+        is_exclusive: false,
+        organisation: announcement.organisation.map(OrganisationId),
+        ..draft((hall.slot(), hall.0), key, user, ANNOUNCEMENT_KIND, stored)
+    };
+
+    match operations::begin(client, operation).await {
+        Ok(mut lease) => Ok(lease.pause(Vec::new(), now_ms()).await?),
+        // An earlier runner has stored it.
+        Err(error) if is_fenced(&error) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
 }
 
 /// Takes the remaining steps of a change of plan.
@@ -209,14 +216,16 @@ async fn run(
     let goal: Goal = serde_json::from_slice(&operation.goal)?;
     let mut state = state_of(operation)?;
 
-    // All runners share a journal, so that the shards skip a command that another one has sent.
     let (user, key) = (operation.by, RequestKey(operation.nonce));
-    let attempt = Attempt::begin(client, operation.id.slot(), key).await?;
-    let client = &client.for_attempt(Some(attempt));
+    let steps = &operations::with_journal(client, operation).await?;
+
+    // Without API servers that send emails, the announcement would stay open for ever.
+    let consumers = client.consumers(client.shard_of(operation.id.slot())).await?.value;
+    let announces = consumers.iter().any(|consumer| consumer.name == EMAIL_CONSUMER);
 
     let bar = context.reporter.progress("changing dates");
     loop {
-        let step = hall_operation::Context { client, user, key, plan_key: None, now_ms: now_ms()? };
+        let step = hall_operation::Context { client: steps, user, key, announces, now_ms: now_ms() };
         match lease.keep_during(Box::pin(goal.advance(&mut state, step))).await? {
             Step::Continue { done, total } => {
                 lease.save(serde_json::to_vec(&state)?, done, total).await?;
@@ -224,7 +233,10 @@ async fn run(
                 bar.set_position(done.into());
             }
             Step::Finished(outcome) => {
-                lease.finish(serde_json::to_vec(&outcome)?).await?;
+                if let Some(announcement) = goal.announcement(&state) {
+                    Box::pin(announce(client, &announcement, (key, user))).await?;
+                }
+                lease.finish_with(serde_json::to_vec(&outcome)?, outcome.first_reason()).await?;
                 bar.finish_and_clear();
                 return Ok(outcome);
             }

@@ -9,6 +9,7 @@
 //! Invariants:
 //! - Ids are made from content, so an import that is repeated, or that was cut off and is run again,
 //!   makes nothing twice.
+//! - A change of several records is stored as an operation first, so that an API server can finish it.
 //! - Nothing is written before every input has been read and found right.
 
 pub mod clashes;
@@ -18,6 +19,7 @@ pub mod events;
 pub mod hall;
 pub mod hall_plans;
 pub mod load;
+mod operations;
 pub mod orders;
 pub mod plan_changes;
 mod plan_file;
@@ -26,7 +28,6 @@ pub mod sale;
 pub mod sample;
 pub mod schedule;
 pub mod spreadsheet;
-pub mod target;
 pub mod text;
 pub mod venue_rule;
 pub mod venues;

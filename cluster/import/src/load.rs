@@ -1,42 +1,33 @@
 //! Loads drafts into a cluster: creates what is missing, and keeps existing events.
 //!
-//! Each step can be repeated, so an import that was interrupted is simply run again. The cluster is behind a small
-//! trait, for tests that count the requests.
+//! An import is stored as operations of [`import_operation`] before it creates anything. Every step can be repeated by any
+//! number of programs at once. So this one takes all steps, whatever API servers have done meanwhile.
 
-use std::future::Future;
 use std::time::Duration;
 
+use anyhow::{Context as _, bail};
 use futures_util::{StreamExt, TryStreamExt as _, stream};
 use indicatif::ProgressBar;
-use rowlock_client::Error;
+use rowlock_client::key::request_key;
+use rowlock_client::operations::{Lease, Operation, draft, is_fenced};
 use rowlock_client::retry::Retry;
-use rowlock_client::types::{EventSpec, EventState, Venue};
-use rowlock_proto::{EventId, VenueId};
+use rowlock_client::types::ErrorCode;
+use rowlock_client::{Client, Error, Refusal, subject};
+use rowlock_facts::import_operation::{self, Decision, Goal, NewEvent, NewHall, Options};
+use rowlock_proto::{EventId, RequestKey, UserId};
 
 use super::Refused;
-use super::draft::{EventDraft, VenueDraft};
+use super::draft::{EventDraft, VenueDraft, digest};
+use crate::operations::{self, UNFINISHED, is_refusal, now_ms};
 
+/// The subject in whose name an import acts.
+const AUTHOR: &str = "rowctl";
 /// Number of drafts that are sent at once. They share log entries, which are the main cost.
 const IN_FLIGHT_MAX: usize = 64;
 /// Tries of a step with an unknown outcome before the import gives up.
-pub const TRIES_MAX: usize = 5;
-
-/// The calls that an import makes to a cluster. Every method may be repeated.
-pub trait Target: Sync {
-    fn venue(&self, id: VenueId) -> impl Future<Output = Result<Option<Venue>, Error>> + Send;
-    fn put_venue(&self, draft: &VenueDraft) -> impl Future<Output = Result<(), Error>> + Send;
-    fn event_state(
-        &self,
-        id: EventId,
-    ) -> impl Future<Output = Result<Option<EventState>, Error>> + Send;
-    fn create_event(
-        &self,
-        id: EventId,
-        spec: &EventSpec,
-        map_bytes: &[u8],
-    ) -> impl Future<Output = Result<(), Error>> + Send;
-    fn publish_event(&self, id: EventId) -> impl Future<Output = Result<(), Error>> + Send;
-}
+const TRIES_MAX: usize = 5;
+/// An import takes at most half of the room that a shard has for operations. That is about 25,000 events.
+const STORED_BYTES_MAX: usize = 16 << 20;
 
 /// Result of an import.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -49,70 +40,200 @@ pub struct Loaded {
     pub refused: Vec<Refused>,
 }
 
-/// Result for one event.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct EventLoaded {
-    created: bool,
-    published: bool,
+/// Returns the subject of the operations of all imports, by which one finds those that an earlier one has left open.
+pub fn import_subject() -> EventId {
+    EventId::from_bytes(digest("rowlock import", &[]))
 }
 
-/// Loads the venues and then the events, and publishes the events if `publish` is set. Fails if the cluster does not
-/// answer; a draft that it refuses is among the refused.
+fn author() -> UserId {
+    subject::user_id(AUTHOR)
+}
+
+/// Loads the venues and then the events, and publishes the events if `publishes` is set. Fails if the cluster does not
+/// answer; an event that it refuses is among the refused.
 pub async fn load(
-    target: &impl Target,
+    client: &Client,
     venues: impl Iterator<Item = &VenueDraft>,
     events: &[EventDraft],
-    publish: bool,
+    publishes: bool,
     progress: &ProgressBar,
-) -> Result<Loaded, Error> {
+) -> anyhow::Result<Loaded> {
+    let subject = import_subject();
+    let is_stored = operations::are_available(client, subject.slot()).await?;
+    if is_stored {
+        Box::pin(finish_earlier_imports(client)).await.context("finish an earlier import")?;
+    }
+
     let mut loaded = Loaded::default();
-    let venues: Vec<_> = venues.collect();
-    progress.set_length((venues.len() + events.len()) as u64);
-    let mut answers = stream::iter(venues)
-        .map(|draft| async move { (draft, load_venue(target, draft).await) })
-        .buffer_unordered(IN_FLIGHT_MAX);
-    while let Some((draft, answer)) = answers.next().await {
-        progress.inc(1);
-        match answer {
-            Ok(VenueLoaded::Created) => loaded.venues_created += 1,
-            Ok(VenueLoaded::Updated | VenueLoaded::Unchanged) => loaded.venues_there += 1,
-            Err(Error::Refused(refusal)) => loaded.refused.push(Refused {
-                what: format!("venue '{}'", draft.doc.name),
-                reason: refusal.to_string(),
-            }),
-            Err(error @ (Error::Unknown | Error::Unavailable { .. })) => return Err(error),
+    let mut halls = Vec::new();
+    for draft in venues {
+        if exists(client.venue(draft.id).await).context("find the venues")? {
+            loaded.venues_there += 1;
+        } else {
+            loaded.venues_created += 1;
+            halls.push(NewHall { id: draft.id, venue: draft.doc.clone() });
+        }
+
+        // Nobody sees a seat map before a venue has it.
+        let put = || client.put_seat_map(draft.id.slot(), &draft.map_bytes, author());
+        repeat(put).await.context("store a seat map")?;
+    }
+
+    let new = events.iter().map(|draft| NewEvent::new(draft.id, request_key(), draft.spec.clone()));
+    let first_key = request_key().0;
+    let key_of = |position: usize| RequestKey(first_key.wrapping_add(position as u128));
+    let (options, contents) = (Options { publishes, is_table: true }, new.enumerate().collect());
+    let goals = Goal::all_of(subject, options, (&halls, contents), key_of, now_ms());
+
+    let leases = if is_stored { store(client, &goals, key_of).await? } else { Vec::new() };
+    let advice = if is_stored { UNFINISHED } else { "it is safe to run the import again" };
+
+    progress.set_length(events.len() as u64);
+    let mut leases = leases.into_iter();
+    for goal in &goals {
+        let importing = Box::pin(import(client, goal, &mut loaded, progress));
+        match leases.next() {
+            Some(lease) => run(client, lease, importing).await.context(advice)?,
+            None => importing.await.context(advice)?,
         }
     }
-    drop(answers);
-    let mut answers = stream::iter(events)
-        .map(|draft| async move { (draft, load_event(target, draft, publish).await) })
-        .buffer_unordered(IN_FLIGHT_MAX);
-    while let Some((draft, answer)) = answers.next().await {
-        progress.inc(1);
-        match answer {
-            Ok(event) => {
-                loaded.events_created += usize::from(event.created);
-                loaded.events_there += usize::from(!event.created);
-                loaded.published += usize::from(event.published);
-            }
-            Err(Error::Refused(refusal)) => loaded.refused.push(Refused {
-                what: format!("event '{}'", draft.spec.name),
-                reason: refusal.to_string(),
-            }),
-            Err(error @ (Error::Unknown | Error::Unavailable { .. })) => return Err(error),
-        }
-    }
-    drop(answers);
+
     // Answers come in any order, but a report has a fixed one.
     loaded.refused.sort_by(|a, b| a.what.cmp(&b.what));
     Ok(loaded)
 }
 
+async fn store(
+    client: &Client,
+    goals: &[Goal],
+    key_of: impl Fn(usize) -> RequestKey,
+) -> anyhow::Result<Vec<Lease>> {
+    let stored: Vec<Vec<u8>> = goals.iter().map(serde_json::to_vec).collect::<Result<_, _>>()?;
+    if stored.iter().map(Vec::len).sum::<usize>() > STORED_BYTES_MAX {
+        bail!("the import is too large, nothing changed; divide it with --from and --to");
+    }
+
+    let mut leases = Vec::new();
+    for (position, (goal, stored)) in goals.iter().zip(stored).enumerate() {
+        let subject = (goal.subject().slot(), goal.subject().0);
+        let operation = Operation {
+            is_exclusive: false,
+            organisation: goal.organisation(),
+            ..draft(subject, key_of(position), author(), import_operation::KIND, stored)
+        };
+        let lease = operations::begin(client, operation).await;
+        leases.push(lease.context("begin the import; run the command again")?);
+    }
+    Ok(leases)
+}
+
+/// Awaits all steps of an operation, and then ends it.
+async fn run(
+    client: &Client,
+    mut lease: Lease,
+    steps: impl Future<Output = Result<(), Error>>,
+) -> Result<(), Error> {
+    lease.keep_during(steps).await?;
+
+    // The outcome has a result for each event only if an API server writes it. Nobody asks for it.
+    let id = lease.operation().id;
+    loop {
+        match lease.finish(b"{}".to_vec()).await {
+            Err(error) if is_fenced(&error) => {}
+            finished => return finished,
+        }
+
+        // An API server has taken the operation while it waited for its turn.
+        let Some(open) = client.operation(id).await?.value.filter(Operation::is_open) else {
+            return Ok(());
+        };
+        match operations::take(client, open).await {
+            Ok(taken) => lease = taken,
+            Err(error) if is_fenced(&error) => {}
+            Err(error) => return Err(error),
+        }
+    }
+}
+
+async fn finish_earlier_imports(client: &Client) -> anyhow::Result<()> {
+    let subject = import_subject();
+    for found in operations::open(client, (subject.slot(), subject.0)).await? {
+        let goal: Goal = serde_json::from_slice(&found.goal)?;
+        let decision = goal.decision(client, now_ms()).await?;
+        if decision == Decision::Awaited {
+            continue;
+        }
+
+        let mut lease = match operations::take(client, found).await {
+            // Another program is at work on it.
+            Err(error) if is_fenced(&error) => continue,
+            taken => taken?,
+        };
+        if decision == Decision::Abandoned {
+            let (code, detail) = (ErrorCode::Unavailable, "the import was interrupted".to_owned());
+            let refusal = Refusal { code, seats: Vec::new(), limit: 0, detail, at: None };
+            operations::refuse(&mut lease, &Error::Refused(refusal)).await?;
+            continue;
+        }
+
+        let (mut loaded, progress) = (Loaded::default(), ProgressBar::hidden());
+        run(client, lease, Box::pin(import(client, &goal, &mut loaded, &progress))).await?;
+    }
+    Ok(())
+}
+
+/// Takes all steps of one goal, and counts their results.
+async fn import(
+    client: &Client,
+    goal: &Goal,
+    loaded: &mut Loaded,
+    progress: &ProgressBar,
+) -> Result<(), Error> {
+    repeat(|| goal.put_halls(client, author())).await?;
+
+    let mut steps = Vec::new();
+    for (_, event) in &goal.events {
+        steps.push(async move { (event, repeat(|| goal.import(client, event, author())).await) });
+    }
+
+    let mut answers = stream::iter(steps).buffer_unordered(IN_FLIGHT_MAX);
+    while let Some((event, answer)) = answers.next().await {
+        progress.inc(1);
+        let refusal = match answer {
+            Ok(imported) => {
+                loaded.events_created += usize::from(imported.is_new);
+                loaded.events_there += usize::from(!imported.is_new);
+
+                // An API server may have published a new event first.
+                let is_due = imported.was_due || (imported.is_new && goal.publishes());
+                loaded.published += usize::from(is_due && imported.refusal.is_none());
+                imported.refusal
+            }
+            Err(error) if is_refusal(&error) => Some(error),
+            Err(error) => return Err(error),
+        };
+
+        if let Some(Error::Refused(refusal)) = refusal {
+            let what = format!("event '{}'", event.spec.name);
+            loaded.refused.push(Refused { what, reason: refusal.to_string() });
+        }
+    }
+    Ok(())
+}
+
 /// Returns, for each draft, true if its event exists. Changes nothing.
-pub async fn find_events(target: &impl Target, events: &[EventDraft]) -> Result<Vec<bool>, Error> {
+pub async fn find_events(client: &Client, events: &[EventDraft]) -> Result<Vec<bool>, Error> {
     let ids: Vec<_> = events.iter().map(|draft| draft.id).collect();
-    let states = stream::iter(ids).map(|id| repeat(move || target.event_state(id)));
-    states.buffered(IN_FLIGHT_MAX).map_ok(|state| state.is_some()).try_collect().await
+    let found = stream::iter(ids).map(|id| async move { exists(repeat(|| client.event(id)).await) });
+    found.buffered(IN_FLIGHT_MAX).try_collect().await
+}
+
+fn exists<T>(read: Result<T, Error>) -> Result<bool, Error> {
+    match read {
+        Ok(_) => Ok(true),
+        Err(error) if is_refusal(&error) => Ok(false),
+        Err(error) => Err(error),
+    }
 }
 
 /// Outcome of loading a venue.
@@ -124,32 +245,18 @@ pub enum VenueLoaded {
 }
 
 /// Creates or updates a venue, unless it is up to date.
-pub async fn load_venue(target: &impl Target, draft: &VenueDraft) -> Result<VenueLoaded, Error> {
-    let loaded = match repeat(|| target.venue(draft.id)).await? {
-        Some(venue) if venue == draft.doc => return Ok(VenueLoaded::Unchanged),
-        Some(_) => VenueLoaded::Updated,
-        None => VenueLoaded::Created,
+pub async fn load_venue(client: &Client, draft: &VenueDraft) -> Result<VenueLoaded, Error> {
+    let loaded = match repeat(|| client.venue(draft.id)).await {
+        Ok(found) if found.value.venue == draft.doc => return Ok(VenueLoaded::Unchanged),
+        Ok(_) => VenueLoaded::Updated,
+        Err(error) if error.code() == Some(ErrorCode::VenueNotFound) => VenueLoaded::Created,
+        Err(error) => return Err(error),
     };
-    repeat(|| target.put_venue(draft)).await?;
-    Ok(loaded)
-}
 
-async fn load_event(
-    target: &impl Target,
-    draft: &EventDraft,
-    publish: bool,
-) -> Result<EventLoaded, Error> {
-    let there = repeat(|| target.event_state(draft.id)).await?;
-    let created = there.is_none();
-    if created {
-        repeat(|| target.create_event(draft.id, &draft.spec, &draft.map_bytes)).await?;
-    }
-    // An import that was cut off may have left a draft.
-    let published = publish && matches!(there, None | Some(EventState::Draft));
-    if published {
-        repeat(|| target.publish_event(draft.id)).await?;
-    }
-    Ok(EventLoaded { created, published })
+    let key = request_key();
+    repeat(|| client.put_seat_map(draft.id.slot(), &draft.map_bytes, author())).await?;
+    repeat(|| client.put_venue(draft.id, draft.doc.clone(), author(), key)).await?;
+    Ok(loaded)
 }
 
 /// Repeats a step while its outcome is unknown. This is safe, since each step takes effect only once.

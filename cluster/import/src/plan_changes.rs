@@ -1,18 +1,31 @@
 //! Gives an event the seating plan of a file.
+//!
+//! The change is the operation of [`plan_operation`]. A file can't show whether two labels were swapped already, so the event
+//! records the last change. The same command then leaves its renames out.
 
-use anyhow::{Context as _, anyhow};
+use anyhow::{Context as _, anyhow, bail};
 use rowlock_client::key::request_key;
+use rowlock_client::operations::{Lease, Operation, draft};
 use rowlock_client::plan::change::{PlanChange, Renames};
 use rowlock_client::plan::{Plan, longest_row};
 use rowlock_client::plan_changes::{Effect, PlanPreview};
 use rowlock_client::types::EventId;
-use rowlock_client::{CLUSTER, Error};
+use rowlock_client::{CLUSTER, Client, Error};
 use rowlock_cluster_base::context::Context;
-use rowlock_facts::{hall_changes, hall_renames};
+use rowlock_facts::attributes::keys::event::PLAN_CHANGE;
+use rowlock_facts::attributes::{self, Patch};
+use rowlock_facts::plan_operation::{self, Goal};
+use rowlock_facts::{hall_changes, hall_renames, incomplete_renewals};
+use rowlock_proto::SeatMapHash;
 use rowlock_proto::seat_map::{SeatMap, flag};
+use rowlock_proto::shard::hash64;
 use serde::Serialize;
 
+use crate::operations::{self, UNFINISHED, is_refusal};
 use crate::plan_file::{self, PlanFile};
+
+const REPEATED: &str = "the event has had these renames already, so they are left out; \
+                        to swap labels back, change the plan twice, with a temporary label in between";
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct ChangeArgs {
@@ -124,14 +137,31 @@ impl EditArgs {
 }
 
 pub async fn change(args: &ChangeArgs, context: &Context) -> anyhow::Result<Report> {
-    let (renames, plan) = (args.edit.renames()?, args.edit.read_plan()?);
+    let (mut renames, mut plan) = (args.edit.renames()?, args.edit.read_plan()?);
     let client = context.connect().await?;
+    let is_stored = operations::are_available(&client, args.event.slot()).await?;
+    if is_stored && !args.edit.dry_run {
+        Box::pin(finish_earlier_change(&client, args.event)).await?;
+    }
+
     let event = client.event(args.event).await.context("find the event")?.value;
+    let edited = plan.map.encode().context("encode the seat map")?;
+    let request = hash64(&[edited.as_slice(), &serde_json::to_vec(&renames)?].concat());
+    let stored = attributes::read(&client, event.id).await.context("read the last change")?;
+    let is_repeat = stored.get_or_log(PLAN_CHANGE) == Some(record_of(request, event.spec.map));
+    if is_repeat && renames != Renames::default() {
+        renames = Renames::default();
+        plan.notes.push(REPEATED.to_owned());
+    }
+
     let current = client.seat_map_of(&event).await.context("fetch the seat map")?;
     let change = PlanChange::between(&current, &plan.map, &renames)
         .map_err(|errors| anyhow!("{errors}").context("the plan is refused, nothing changed"))?;
-    let preview =
+    let mut preview =
         client.preview_plan(&event, change).await.context("check the plan against the bookings")?;
+    Box::pin(incomplete_renewals::check_plan(&client, &current, &mut preview))
+        .await
+        .context("check the plan against the renewals")?;
     let report = report(&current, &preview, plan.notes);
     if args.edit.dry_run || report.conflicts > 0 {
         return Ok(report);
@@ -150,13 +180,64 @@ pub async fn change(args: &ChangeArgs, context: &Context) -> anyhow::Result<Repo
     .await
     .context("record which changes of its hall the event has followed")?;
 
-    match Box::pin(client.change_plan(&preview, CLUSTER, request_key())).await {
-        Ok(_) => Ok(Report { changed: true, ..report }),
-        Err(Error::Unknown) => Err(anyhow!(
-            "the plan may have changed; --dry-run without --rename shows what still differs from the file"
-        )),
-        Err(error) => Err(error).context("change the plan"),
+    let goal = Box::pin(Goal::prepare(&client, &event, preview, CLUSTER)).await;
+    let goal = goal.context("store the seat map")?;
+    let patch = Patch::default().set(PLAN_CHANGE, record_of(request, goal.new_map()));
+    let recorded = attributes::write(&client, event.id, patch, CLUSTER, request_key()).await;
+    recorded.context("record the change")?;
+
+    if is_stored {
+        let lease = begin(&client, &goal).await?;
+        Box::pin(run(&client, lease)).await.context(UNFINISHED)?.context("change the plan")?;
+    } else {
+        let changed = Box::pin(goal.carry_out(&client, CLUSTER, request_key())).await;
+        changed.context("change the plan (it is safe to run the command again)")?;
     }
+    Ok(Report { changed: true, ..report })
+}
+
+/// Returns the value of [`PLAN_CHANGE`]. It matches the event only once the event has `map`, and until its next change.
+fn record_of(request: u64, map: SeatMapHash) -> u64 {
+    hash64(&[request.to_be_bytes().as_slice(), &map.0].concat())
+}
+
+/// Takes over the event's open change of plan, if it has one.
+async fn finish_earlier_change(client: &Client, event: EventId) -> anyhow::Result<()> {
+    let open = operations::open(client, (event.slot(), event.0)).await?;
+    let Some(found) = open.into_iter().find(|it| it.is_exclusive) else { return Ok(()) };
+    if found.kind != plan_operation::KIND {
+        bail!("an API server is changing the event; try again once it has finished");
+    }
+
+    // If that change is refused, it has changed nothing, and this one goes on.
+    let failed = "finish an earlier change of the event's plan; run the command again";
+    let lease = operations::take(client, found).await.context(failed)?;
+    Box::pin(run(client, lease)).await.context(failed).map(drop)
+}
+
+async fn begin(client: &Client, goal: &Goal) -> anyhow::Result<Lease> {
+    let (event, stored) = (goal.event(), serde_json::to_vec(goal)?);
+    let operation = Operation {
+        organisation: goal.organisation(),
+        ..draft((event.slot(), event.0), request_key(), CLUSTER, plan_operation::KIND, stored)
+    };
+    operations::begin(client, operation).await.context("begin the change; run the command again")
+}
+
+/// Takes an operation to its end. The inner error is the event's refusal.
+async fn run(client: &Client, mut lease: Lease) -> anyhow::Result<Result<(), Error>> {
+    let operation = lease.operation();
+    let goal: Goal = serde_json::from_slice(&operation.goal)?;
+    let (user, key) = (operation.by, operation.key);
+    let steps = operations::with_journal(client, operation).await?;
+
+    let changed = lease.keep_during(Box::pin(goal.carry_out(&steps, user, key))).await;
+    match &changed {
+        Ok(()) => lease.finish(serde_json::to_vec(&())?).await?,
+        Err(refusal) if is_refusal(refusal) => operations::refuse(&mut lease, refusal).await?,
+        Err(error) => return Err(error.clone().into()),
+    }
+    Ok(changed)
 }
 
 /// Asks before changes that affect booked seats, marks or withheld seats.

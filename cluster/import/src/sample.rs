@@ -24,7 +24,6 @@ use rowlock_proto::{ErrorCode, EventId};
 use super::currency::Currency;
 use super::draft::{EventDraft, VenueDetails, VenueDraft, event_id};
 use super::load::{Loaded, load as load_drafts};
-use super::target::ClusterTarget;
 
 const HALL: &str = include_str!("../../assets/sample/concert-hall.json");
 const STADIUM: &str = include_str!("../../assets/sample/baseball-stadium.csv");
@@ -82,8 +81,7 @@ impl Sample {
 
     /// Puts the sample in place, after [`found_theatre`]. It can be repeated.
     pub async fn load(&self, client: &Client, progress: &ProgressBar) -> anyhow::Result<Loaded> {
-        let target = ClusterTarget::new(client);
-        let loaded = load_drafts(&target, self.venues.iter(), &self.events, true, progress)
+        let loaded = load_drafts(client, self.venues.iter(), &self.events, true, progress)
             .await
             .context("load the sample data")?;
         if let Some(refused) = loaded.refused.first() {
@@ -184,7 +182,7 @@ fn season(theatre: &VenueDraft, now: Timestamp, now_ms: u64) -> anyhow::Result<V
             ..spec_at(theatre, begins, now_ms)?
         };
         let id = event_id("sample theatre", "season", number, theatre.id);
-        anyhow::Ok(EventDraft { id, spec, map_bytes: theatre.map_bytes.clone() })
+        anyhow::Ok(EventDraft { id, spec })
     };
     run.chain(ONE_NIGHT).enumerate().map(date).collect()
 }
@@ -268,7 +266,7 @@ fn concerts(hall: &VenueDraft, now: Timestamp, now_ms: u64) -> anyhow::Result<Ve
         if spec.date_ms >= now_ms + ON_SALE_DAYS * DAY_MS {
             spec.sale_start_ms = spec.date_ms - LATER_SALE_DAYS * DAY_MS;
         }
-        events.push(EventDraft { id, spec, map_bytes: hall.map_bytes.clone() });
+        events.push(EventDraft { id, spec });
     }
     Ok(events)
 }
@@ -330,7 +328,7 @@ fn games(stadium: &VenueDraft, now: Timestamp, now_ms: u64) -> anyhow::Result<Ve
             ..spec_at(stadium, begins, now_ms)?
         };
         let id = event_id("sample games", "home", number, stadium.id);
-        events.push(EventDraft { id, spec, map_bytes: stadium.map_bytes.clone() });
+        events.push(EventDraft { id, spec });
     }
     Ok(events)
 }

@@ -110,5 +110,5 @@ fn event_draft(
         time_zone: venue.doc.time_zone.clone(),
         organisation: None,
     };
-    Ok(EventDraft { id: event.id(venue.id, None), spec, map_bytes: venue.map_bytes.clone() })
+    Ok(EventDraft { id: event.id(venue.id, None), spec })
 }

@@ -15,7 +15,6 @@ use serde::Serialize;
 use crate::draft::{VenueDetails, VenueDraft, degrees_e6};
 use crate::load::{VenueLoaded, load_venue};
 use crate::plan_file::{self, PlanFile};
-use crate::target::ClusterTarget;
 
 /// Number of best rows that a report names.
 const BEST_ROWS_SHOWN: usize = 3;
@@ -121,7 +120,7 @@ pub async fn import(args: &ImportArgs, context: &Context) -> anyhow::Result<Repo
     } else {
         let client = context.connect().await?;
         let loaded =
-            load_venue(&ClusterTarget::new(&client), &draft).await.context("save the venue")?;
+            load_venue(&client, &draft).await.context("save the venue")?;
         match loaded {
             VenueLoaded::Created => Outcome::Created,
             VenueLoaded::Updated => Outcome::Updated,

@@ -24,7 +24,8 @@ enum Verb {
     /// A table (CSV, xlsx or ods) has one line for each event, with columns such as date, time and name, or
     /// home and away, and also hall, and "price A" for category A. Times are in the hall's time zone.
     ///
-    /// Can be repeated: an existing event is published if requested, and not changed otherwise.
+    /// Can be repeated: an existing event is published if requested, and not changed otherwise. After an interruption, an
+    /// API server finishes the import, and so does the next import.
     ///
     /// Programs can use the API instead: POST /api/v1/events, or POST /api/v1/events/import for up
     /// to 500 at once.
@@ -33,7 +34,8 @@ enum Verb {
     ///
     /// Seats are matched by section, row and number. A seat with another label counts as removed and added, unless
     /// --rename names it. Sold tickets keep their codes and prices. Exits with 1, and changes nothing, if a booked seat
-    /// would be removed or get another category, or if a standing area or a quota would lack places.
+    /// would be removed or get another category, or if a standing area or a quota would lack places. After an interruption,
+    /// an API server finishes the change, and so does the same command, which renames no seat twice.
     ChangePlan(Box<plan_changes::ChangeArgs>),
 }
 

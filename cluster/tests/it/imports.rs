@@ -9,6 +9,11 @@ use rowlock_client::engine::{Customer, Engine, Key, NewEvent, NewVenue};
 use rowlock_client::key::request_key;
 use rowlock_client::operations::{Lease, Runner, draft};
 use rowlock_client::plan::csv;
+use rowlock_client::types::{EventId, EventSpec, EventState};
+use rowlock_cluster_import::load::import_subject;
+use rowlock_facts::attributes;
+use rowlock_facts::attributes::keys::event::RENAMED_FROM;
+use rowlock_facts::import_operation::{self, Goal, Options};
 use serde_json::{Value, json};
 
 use crate::support::playground::Playground;
@@ -133,6 +138,10 @@ async fn plan_is_changed_from_a_file_unless_it_removes_a_booked_seat() {
             "{printed}"
         );
         assert_eq!(engine.event(show.id).await.unwrap().map.seat_count(), seats);
+
+        // An offer of renewals warns of the labels that the event had before.
+        let stored = attributes::read(&ground.client().await, show.id).await.unwrap();
+        assert_eq!(stored.has(RENAMED_FROM), flags == "--yes");
     }
 }
 
@@ -192,15 +201,13 @@ async fn change_of_a_hall_that_was_interrupted_is_finished_by_the_same_command()
         client.put_seat_map(hall.slot(), &edited.encode().unwrap(), CLUSTER).await.unwrap();
     let before = client.venue(hall).await.unwrap().value.venue.map;
 
-    // The lease never ends, so the playground's API server leaves the operation alone.
     let goal = format!(
         r#"{{"hall":{},"organisation":null,"before":{:?},"edited":{:?},"renames":{{"seats":[],"areas":[]}},"dates":[{}],"owners":null}}"#,
         hall.0, before.0, edited.0, show.id.0
     );
     let operation =
         draft((hall.slot(), hall.0), request_key(), CLUSTER, "change-hall-plan", goal.into());
-    let runner = Runner { holder: 1, now_ms: u64::MAX / 2 };
-    let id = Lease::begin(&client, operation, runner).await.unwrap().operation().id;
+    let id = Lease::begin(&client, operation, DEAD_RUNNER).await.unwrap().operation().id;
 
     let file = dir.path().join("hall.csv");
     std::fs::write(&file, list).unwrap();
@@ -231,5 +238,81 @@ async fn hall_refuses_renames_that_its_plan_does_not_show_unless_they_are_a_repe
     for flag in ["--dry-run", "--yes"] {
         let refusal = change(&format!("{swap} {flag}")).exits(1).stderr.clone();
         assert!(refusal.contains("temporary label"), "{refusal}");
+    }
+}
+
+/// A lease that never ends, so that the playground's API server leaves the operation alone.
+const DEAD_RUNNER: Runner = Runner { holder: 1, now_ms: u64::MAX / 2 };
+
+#[tokio::test]
+async fn same_change_of_an_event_swaps_its_rows_once_and_finishes_an_interrupted_one() {
+    let (ground, dir) = (Playground::start("--shards 1"), tempfile::tempdir().unwrap());
+    let client = ground.client().await;
+    let engine = Engine::from(client.clone());
+    let hall = NewVenue::new("Odeon", "UTC").row("Stalls", "A", 1..=3).row("Stalls", "B", 1..=3);
+    let hall = engine.create_venue(Key::of("hall"), hall).await.unwrap();
+    let show = NewEvent::new("Hamlet", SystemTime::now() + Duration::from_hours(48), "EUR");
+    let show = engine.create_event(hall, Key::of("show"), show.price("Stalls", 100)).await.unwrap();
+
+    let file = dir.path().join("hall.csv");
+    let list = "section,row,seat,last-seat,category\nStalls,A,1,3,Stalls\nStalls,B,1,3,Stalls\n";
+    std::fs::write(&file, list).unwrap();
+    let swap = "--rename Stalls/A Stalls/B --rename Stalls/B Stalls/A --yes";
+    let command = format!("event change-plan {} {} {swap}", show.id, file.display());
+    ground.run(&command).exits(0);
+
+    // This is the state of a change that was interrupted before it had put a seat back on sale.
+    let map = client.event(show.id).await.unwrap().value.spec.map;
+    client.replace_map(show.id, map, map, &[5], CLUSTER, request_key()).await.unwrap();
+    let goal = format!(
+        r#"{{"event":{},"organisation":null,"from":{:?},"to":{:?},"removed":[],"restored":[5]}}"#,
+        show.id.0, [0_u8; 32], map.0
+    );
+    let subject = (show.id.slot(), show.id.0);
+    let operation = draft(subject, request_key(), CLUSTER, "change-event-plan", goal.into());
+    let id = Lease::begin(&client, operation, DEAD_RUNNER).await.unwrap().operation().id;
+
+    ground.run(&command).exits(0);
+
+    let event = client.event(show.id).await.unwrap().value;
+    assert_eq!(client.seat_map_of(&event).await.unwrap().seats().next().unwrap().2.label, "B");
+    assert_eq!(event.counts.blocked, 0);
+    assert!(!client.operation(id).await.unwrap().value.unwrap().is_open());
+}
+
+#[tokio::test]
+async fn import_is_stored_and_the_next_one_finishes_it_if_it_was_interrupted() {
+    let (ground, dir) = (Playground::start("--shards 1"), tempfile::tempdir().unwrap());
+    let client = ground.client().await;
+    let file = dir.path().join("season.csv");
+    std::fs::write(&file, "date,time,name,price\n2099-02-20,19:30,Gala,20\n").unwrap();
+    let import = || {
+        let halls = "--map-by-venue *=300 --time-zone UTC --publish --output json";
+        ground.run(&format!("event import {} {halls}", file.display())).exits(0).json()
+    };
+    let first = import();
+    let counts = ["venues_created", "events_created", "published"].map(|name| &first[name]);
+    assert_eq!(counts, [&json!(1); 3]);
+
+    // An import of two operations has stored both, and created nothing.
+    let gala = client.events().await.unwrap().into_iter().find(|it| it.spec.name == "Gala").unwrap();
+    let spec = EventSpec { description: "a".repeat(16_000), ..gala.spec };
+    let ids = Vec::from_iter((1..=60).map(EventId));
+    let events = ids.iter().map(|&id| import_operation::NewEvent::new(id, request_key(), spec.clone()));
+    let (subject, keys) = (import_subject(), [request_key(), request_key()]);
+    let options = Options { publishes: true, is_table: true };
+    let goals = Goal::all_of(subject, options, (&[], events.enumerate().collect()), |at| keys[at], 0);
+    assert_eq!(goals.len(), 2);
+    for (goal, key) in goals.iter().zip(keys) {
+        let stored = serde_json::to_vec(goal).unwrap();
+        let mut operation =
+            draft((subject.slot(), subject.0), key, CLUSTER, import_operation::KIND, stored);
+        operation.is_exclusive = false;
+        Lease::begin(&client, operation, DEAD_RUNNER).await.unwrap();
+    }
+
+    assert_eq!(import()["events_already_there"], 1);
+    for id in ids {
+        assert_eq!(client.event(id).await.unwrap().value.state, EventState::Published);
     }
 }

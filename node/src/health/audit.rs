@@ -116,6 +116,7 @@ fn encode_member(member: Member) -> v1::PurchaseMember {
         links: links.collect(),
         chargebacks: chargebacks.collect(),
         kept: member.kept,
+        change_keys: member.change_keys.into_wire(),
     }
 }
 

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use api_base::problem::Problem;
 use futures_util::future::join_all;
-use rowlock_client::types::EventId;
+use rowlock_client::types::{EventId, RequestKey};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -76,6 +76,16 @@ impl EventResult {
 pub(crate) struct Results(BTreeMap<String, EventResult>);
 
 impl Results {
+    /// Returns the error code of the first event that has refused.
+    pub(crate) fn first_reason(&self) -> Option<String> {
+        let problem = self.0.values().find_map(|result| result.problem.as_ref())?;
+        problem["code"].as_str().map(str::to_owned)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub(crate) fn has_succeeded(&self, name: &str) -> bool {
         self.0.get(name).is_some_and(|result| result.problem.is_none())
     }
@@ -125,6 +135,12 @@ impl Results {
     }
 }
 
+/// Returns the key of one of a request's operations for `input`. The first has the round 0.
+pub(crate) fn key_of(call: &Call, input: u64, round: u32) -> RequestKey {
+    let identity = sha256(&[input.to_be_bytes().as_slice(), round.to_be_bytes().as_slice()]);
+    call.request.with_body(&identity).key()
+}
+
 /// Carries out a request, and returns a result for each event of `batch`. `input` is the fingerprint of its body.
 pub(crate) async fn perform<B: Batch>(
     call: &Call,
@@ -136,9 +152,7 @@ pub(crate) async fn perform<B: Batch>(
 
     let mut round = 0_u32;
     while batch.drop_succeeded(&results) {
-        let identity = sha256(&[input.to_be_bytes().as_slice(), round.to_be_bytes().as_slice()]);
-        let key = request.with_body(&identity).key();
-
+        let key = key_of(call, input, round);
         if request.repeatable
             && let Some(earlier) = operations::earlier::<B>(app, batch.subject(), key, 0).await?
         {

@@ -3,79 +3,21 @@
 use api_base::problem::Problem;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use rowlock_client::types::{EventId, EventSpec, OrganisationId, RequestKey, UserId, VenueId};
-use rowlock_facts::hall_changes::{self, History};
-use rowlock_proto::{ErrorCode, SeatMapHash};
+use rowlock_client::types::{EventId, EventSpec, OrganisationId, RequestKey, UserId};
+use rowlock_facts::hall_changes::History;
+use rowlock_facts::hall_operation;
+use rowlock_facts::import_operation::NewEvent;
+use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 
-use crate::access::sold_by::{self, SoldBy};
+use crate::access::sold_by::SoldBy;
 use crate::app::{App, Call};
 use crate::layout::encode_map;
 use crate::operations::{self, Goal, Next, Origin, Run, Subject};
 
-/// An event that is to be created.
 #[derive(Clone, Debug, Deserialize, Serialize)]
-pub(crate) struct Draft {
-    id: u128,
-    /// The key of the creation, by which a repeat recognises its own event.
-    key: u128,
-    #[serde(with = "StoredSpec")]
-    spec: EventSpec,
-    sold_by: Option<SoldBy>,
-}
-
-#[derive(Deserialize, Serialize)]
-#[serde(remote = "EventSpec")]
-struct StoredSpec {
-    name: String,
-    description: String,
-    category: String,
-    #[serde(with = "StoredVenue")]
-    venue: VenueId,
-    venue_name: String,
-    city: String,
-    country: String,
-    date_ms: u64,
-    sale_start_ms: u64,
-    currency: String,
-    prices: Vec<u64>,
-    image_url: String,
-    hold_ttl_ms: u64,
-    max_seats_per_user: u32,
-    #[serde(with = "StoredMap")]
-    map: SeatMapHash,
-    position_e6: Option<(i64, i64)>,
-    time_zone: String,
-    #[serde(with = "stored_organisation")]
-    organisation: Option<OrganisationId>,
-}
-
-#[derive(Deserialize, Serialize)]
-#[serde(remote = "VenueId")]
-struct StoredVenue(u128);
-
-#[derive(Deserialize, Serialize)]
-#[serde(remote = "SeatMapHash")]
-struct StoredMap([u8; 32]);
-
-mod stored_organisation {
-    use rowlock_client::types::OrganisationId;
-    use serde::{Deserialize as _, Deserializer, Serialize as _, Serializer};
-
-    pub(super) fn serialize<S: Serializer>(
-        id: &(impl Copy + Into<Option<OrganisationId>>),
-        to: S,
-    ) -> Result<S::Ok, S::Error> {
-        let id: Option<OrganisationId> = (*id).into();
-        id.map(|id| id.0).serialize(to)
-    }
-
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(
-        from: D,
-    ) -> Result<Option<OrganisationId>, D::Error> {
-        Ok(Option::<u128>::deserialize(from)?.map(OrganisationId))
-    }
-}
+#[serde(transparent)]
+pub(crate) struct Draft(pub(super) NewEvent);
 
 impl Draft {
     /// The venue's slot must have the map of `spec`.
@@ -85,46 +27,42 @@ impl Draft {
         spec: EventSpec,
         seller: Option<SoldBy>,
     ) -> Self {
-        Self { id: id.0, key: key.0, spec, sold_by: seller.filter(|it| *it == SoldBy::Api) }
+        let mut event = NewEvent::new(id, key, spec);
+        event.is_sold_by_api = seller == Some(SoldBy::Api);
+        Self(event)
     }
 
     pub(crate) const fn id(&self) -> EventId {
-        EventId(self.id)
+        self.0.id()
     }
 
     pub(crate) const fn key(&self) -> RequestKey {
-        RequestKey(self.key)
+        self.0.key()
     }
 
     pub(crate) async fn create(self, call: &Call) -> Result<(), Problem> {
-        let Call { app, caller, .. } = call;
-        let has_hall_changed =
-            !History::read(&app.inventory, self.spec.venue).await?.changes.is_empty();
-        if self.sold_by.is_none() && !has_hall_changed {
-            return self.create_event(app, caller.user).await;
+        let (Call { app, caller, .. }, spec) = (call, &self.0.spec);
+        let has_hall_changed = !History::read(&app.inventory, spec.venue).await?.changes.is_empty();
+        if self.0.is_sold_by_api || has_hall_changed {
+            let origin = Origin { key: self.key(), by: caller.user };
+            return operations::perform(app, origin, self).await;
         }
 
-        let origin = Origin { key: self.key(), by: caller.user };
-        operations::perform(app, origin, self).await
+        // The hall may be getting its first new plan in these moments.
+        self.create_event(app, caller.user).await?;
+        let date = (self.id(), spec.venue, spec.map);
+        let followed = Box::pin(hall_operation::catch_up(&app.inventory, date, caller.user)).await;
+        followed.map_err(|error| Problem::from(error).after_side_effect())
     }
 
-    /// Creates the event with its attributes.
-    pub(crate) async fn create_whole(&self, run: &Run) -> Result<(), Problem> {
-        Box::pin(self.create_event(&run.app, run.by)).await?;
-        self.set_attributes(run).await
-    }
-
-    pub(crate) async fn set_attributes(&self, run: &Run) -> Result<(), Problem> {
-        let Run { app, by, request, .. } = run;
-        sold_by::store(app, self.id(), self.sold_by, *by, request.step_key()).await?;
-
-        let date = (self.id(), self.spec.venue, self.spec.map);
-        let key = request.step_key();
-        Ok(Box::pin(hall_changes::record_new_date(&app.inventory, date, (*by).into(), key)).await?)
+    async fn create_whole(&self, Run { app, by, .. }: &Run) -> Result<(), Problem> {
+        Box::pin(self.create_event(app, *by)).await?;
+        Box::pin(self.0.complete(&app.inventory, *by)).await?;
+        Ok(())
     }
 
     async fn create_event(&self, app: &App, user: UserId) -> Result<(), Problem> {
-        let (id, spec) = (self.id(), &self.spec);
+        let (id, spec) = (self.id(), &self.0.spec);
         let layout = app.layout(spec.venue.slot(), spec.map).await?;
         app.inventory.put_seat_map(id.slot(), &encode_map(&layout.map)?, user).await?;
 
@@ -140,12 +78,12 @@ impl Draft {
     /// The id is taken. Either this is a retry and the event was edited since, or the key was reused with another body.
     async fn require_own(&self, app: &App) -> Result<(), Problem> {
         let existing = app.inventory.event(self.id()).await?;
-        let subject = (self.id().slot(), self.id);
+        let subject = (self.id().slot(), self.id().0);
         let known =
             app.idempotency_cache.is_request_of(&app.inventory, subject, self.key(), existing.at);
 
         // If the first key is unknown, the bodies are compared in what no edit can change.
-        let (first, own) = (&existing.value.spec, &self.spec);
+        let (first, own) = (&existing.value.spec, &self.0.spec);
         let is_alike = (first.venue, first.organisation, &first.currency)
             == (own.venue, own.organisation, &own.currency);
         if known.await?.unwrap_or(is_alike) { Ok(()) } else { Err(Problem::key_reused()) }
@@ -162,7 +100,7 @@ impl Goal for Draft {
     }
 
     fn organisation(&self) -> Option<OrganisationId> {
-        self.spec.organisation
+        self.0.spec.organisation
     }
 
     fn waits_for_upgrade(&self) -> bool {

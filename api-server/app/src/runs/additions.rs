@@ -4,7 +4,7 @@ use api_base::problem::Problem;
 use api_base::time;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use rowlock_client::types::{EventId, OrganisationId};
+use rowlock_client::types::{EventId, EventState, OrganisationId};
 use serde::{Deserialize, Serialize};
 
 use super::original::Original;
@@ -64,6 +64,10 @@ impl Goal for AddDates {
     type State = Results;
     type Outcome = Results;
 
+    fn skipped(results: &Results) -> Option<String> {
+        results.first_reason()
+    }
+
     fn subject(&self) -> Subject {
         subject_of_run(EventId(self.run))
     }
@@ -117,19 +121,18 @@ impl CopyEvent {
         }
 
         let (id, spec) = (EventId(self.copy), original.spec_on(self.date_ms, self.moves_sale)?);
-        let Err(mut problem) = Box::pin(original.copy(run, id, spec, run.key)).await else {
+        let Err(problem) = Box::pin(original.copy(run, id, spec, run.key)).await else {
             return Ok(());
         };
 
-        // No command deletes an event, so the caller must learn of a draft that lacks some settings.
+        // Only a draft that somebody changes meanwhile refuses what was checked. No command deletes an event, so it is
+        // cancelled, and nobody can sell it with settings missing.
+        let inventory = &run.app.inventory;
         if problem.status().is_client_error()
-            && find::optional(run.app.inventory.event(id).await)?.is_some()
+            && let Some(found) = find::optional(inventory.event(id).await)?
+            && found.value.state == EventState::Draft
         {
-            problem.detail = format!(
-                "{}; the draft {id} lacks some settings, so complete or cancel it",
-                problem.detail
-            );
-            problem = problem.with("draftId", id.to_string().into());
+            find::optional(inventory.cancel_event(id, run.by, run.request.step_key()).await)?;
         }
         Err(problem)
     }
@@ -157,8 +160,6 @@ impl Goal for CopyEvent {
         (): &'a mut (),
         run: &'a Run,
     ) -> BoxFuture<'a, Result<Next<()>, Problem>> {
-        // A new draft takes all that its original has, unless somebody edits it meanwhile. It then stays a draft, and a
-        // repeat of the request goes on with it.
         let copying = Box::pin(self.copy(run));
         async move { copying.await.map(Next::Finished).or_else(Next::refused_unless_outage) }
             .boxed()

@@ -5,7 +5,8 @@
 //!
 //! The code handles these failures:
 //! - A date can't be read: the request finds that before it begins the operation, and changes nothing.
-//! - A date refuses the change: its result names the problem.
+//! - A date refuses the change: it stays as it was, and its result names the problem.
+//! - A restore loses the operation: each date that it has come to names the next, so `rowctl verify` finds the gap.
 //! - The changed date is edited while the operation is open: the goal has no values, since codes must not be stored in
 //!   it. So the operation begins again at the first date, and all dates end with the same values.
 
@@ -13,11 +14,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use api_base::problem::Problem;
+use api_base::time;
 use api_search::RunDate;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use rowlock_client::types::{Event, EventId, EventState, OrganisationId};
-use rowlock_facts::attributes::keys::event::RUN;
+use rowlock_facts::attributes::keys::event::{LAST_RUN_CHANGE, RUN};
+use rowlock_facts::attributes::{Patch, values};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;
@@ -28,6 +31,7 @@ use super::{
     DATES_PER_RUN_MAX, DateOutcome, DateResult, DateResults, Difference, dates_of, reindex,
     subject_of_run,
 };
+use crate::access::find;
 use crate::app::{App, Call};
 use crate::events::batch::{self, Batch, EVENTS_PER_STEP, Effect, EventResult, Results};
 use crate::events::code_dates::CodeKind;
@@ -251,6 +255,8 @@ pub(crate) struct ApplyToDates {
 #[derive(Debug, Default, Deserialize, Serialize)]
 pub(crate) struct Progress {
     passes: u32,
+    /// The time at which the first pass began.
+    begun_ms: u64,
     /// The fingerprint of the source in this pass.
     source: Option<u64>,
     /// Hashes of the values that a pass may have written. A date that has one of them has no value of its own.
@@ -271,6 +277,9 @@ impl ApplyToDates {
         if let Ok(source) = source {
             let current = Some(source.fingerprint(&self.change));
             if progress.source != current && progress.passes < PASSES_MAX {
+                if progress.passes == 0 {
+                    progress.begun_ms = time::now_ms();
+                }
                 progress.passes += 1;
                 progress.written.extend(source.changed_values(&self.change));
                 (progress.source, progress.results) = (current, Results::default());
@@ -278,11 +287,31 @@ impl ApplyToDates {
             }
         }
 
-        let Progress { written, results, .. } = progress;
-        let written = &*written;
-        let change = move |next: usize| self.change_date(source, written, next, run).boxed();
+        let Progress { written, results, begun_ms, .. } = progress;
+        let (written, begun_ms) = (&*written, *begun_ms);
+        let change = move |next: usize| {
+            let changing = async move {
+                let result = self.change_date(source, written, next, run).await?;
+                self.mark_date(next, begun_ms, run).await?;
+                Ok::<_, Problem>(result)
+            };
+            changing.boxed()
+        };
         let names = Vec::from_iter(self.dates.iter().map(|&id| EventId(id).to_string()));
         results.advance(&names, change).await
+    }
+
+    /// Records that the change has come to a date. A single date can't be divided from others.
+    async fn mark_date(&self, position: usize, begun_ms: u64, run: &Run) -> Result<(), Problem> {
+        if self.dates.len() < 2 {
+            return Ok(());
+        }
+
+        let next = EventId(self.dates[(position + 1) % self.dates.len()]);
+        let mark = values::RunChange { begun_ms, source: EventId(self.event), next };
+        let (id, patch) = (EventId(self.dates[position]), Patch::default().set(LAST_RUN_CHANGE, mark));
+        find::optional(run.app.set_attributes(id, patch, run.by, run.request.step_key()).await)?;
+        Ok(())
     }
 
     async fn change_date(
@@ -313,6 +342,10 @@ impl Goal for ApplyToDates {
     const KIND: &'static str = "apply-to-dates";
     type State = Progress;
     type Outcome = Results;
+
+    fn skipped(results: &Results) -> Option<String> {
+        results.first_reason()
+    }
 
     fn subject(&self) -> Subject {
         subject_of_run(EventId(self.run))

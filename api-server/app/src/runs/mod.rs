@@ -323,8 +323,8 @@ pub async fn copy(
         Err(error) => return Err(error.into()),
     };
 
-    // A repeat leaves an event that was published since.
-    if state == EventState::Draft {
+    // A repeat leaves an event that was published since. A cancelled one may be what a refused copy has left.
+    if matches!(state, EventState::Draft | EventState::Cancelled) {
         let goal = CopyEvent {
             event: event.0,
             copy: id.0,

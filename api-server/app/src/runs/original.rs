@@ -4,6 +4,8 @@
 //! publishing. The code handles these failures:
 //! - A step of the operation is repeated, or another request adds the same date: a date's id is derived from the run and
 //!   the time, so it finds the draft and completes it.
+//! - The date would refuse a setting: that is foreseen, and no draft is created.
+//! - The hall changes its plan meanwhile, and is too early to find the copy: the copy takes the new plan of its original.
 //! - A date has only some of its settings: it stays a draft outside the run, so nothing is sold on wrong terms.
 //! - The date was completed, and edited since: it names its run, so nothing is copied over the edits.
 //! - The date with that id was moved or cancelled: the next id of the sequence is taken.
@@ -13,9 +15,10 @@ use std::collections::BTreeSet;
 
 use api_base::problem::Problem;
 use api_base::time;
+use rowlock_client::Error;
 use rowlock_client::types::{EventId, EventSpec, EventState, RequestKey};
 use rowlock_facts::attributes::Patch;
-use rowlock_facts::attributes::keys::event::RUN;
+use rowlock_facts::attributes::keys::event::{ANNOUNCED_MAP, RUN};
 use rowlock_facts::hall_changes;
 use rowlock_proto::ErrorCode;
 use sha2::{Digest as _, Sha256};
@@ -99,11 +102,15 @@ impl Original {
         key: RequestKey,
     ) -> Result<(), Problem> {
         let Run { app, by, request, .. } = step;
+        self.settings.check_new_date(step, &spec)?;
+
         app.inventory.put_seat_map(id.slot(), &self.seat_map, *by).await?;
         match app.inventory.create_event(id, spec, *by, key).await {
             Err(error) if error.code() != Some(ErrorCode::EventExists) => return Err(error.into()),
             Ok(_) | Err(_) => {}
         }
+
+        Box::pin(self.follow_plan(step, id)).await?;
 
         let dates = (&self.settings.event, id);
         Box::pin(hall_changes::record_copy(&app.inventory, dates, *by, request.step_key())).await?;
@@ -111,6 +118,27 @@ impl Original {
         let parts = BTreeSet::from(Part::OF_NEW_DATE);
         let to = Box::pin(Settings::read(app, id)).await?;
         Box::pin(self.settings.copy_to(step, to, &parts)).await
+    }
+
+    /// Makes sure that a new copy has the plan that its original has now. A change of the hall comes to the original before
+    /// it lists the hall's events for the last time, so it either finds the copy, or is seen here.
+    async fn follow_plan(&self, step: &Run, id: EventId) -> Result<(), Error> {
+        let Run { app, by, request, .. } = step;
+        let original = self.settings.event.id;
+        let map = app.inventory.event(original).await?.value.spec.map;
+        let removed = app.inventory.removed_seats(original).await?;
+        if map != self.spec().map || !self.settings.has_removed(&removed) {
+            // The step is tried again, with the settings as they are now.
+            return Err(Error::Unavailable { reason: "the event's plan has changed".to_owned() });
+        }
+
+        // A copy that has the attribute has had a change of its own, or that of the hall.
+        let own = app.inventory.event(id).await?.value.spec.map;
+        if own != map && !app.fresh_attributes(id).await?.has(ANNOUNCED_MAP) {
+            app.inventory.replace_map(id, own, map, &[], *by, request.step_key()).await?;
+            app.events.evict(id);
+        }
+        Ok(())
     }
 
     /// Gives the run a date at this time. Returns its id, and true unless another operation had added it.

@@ -1,6 +1,9 @@
 //! All settings of an event, and copying them to another date in the same hall.
 //!
 //! Only differences are written, and each command sets a value, so a copy can be repeated after any failure.
+//! A date is checked before its first command. If it refuses one all the same, it gets its earlier values back.
+
+mod checks;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,10 +18,10 @@ use rowlock_client::risk::RiskLimits;
 use rowlock_client::terms::{
     AccessCode, Capacity, Channel, Day, EventTerms, Promotion, TicketType,
 };
-use rowlock_client::types::{Event, EventId, EventPatch, EventSpec, RequestKey, UserId};
+use rowlock_client::types::{Event, EventId, EventPatch, EventSpec, EventState, RequestKey, UserId};
 use rowlock_client::waitlist::WaitlistRules;
 use rowlock_client::{Client, Error};
-use rowlock_facts::attributes::keys::event::{ANNOUNCED_MAP, RUN, SEASONS};
+use rowlock_facts::attributes::keys::event::{RUN, SEASONS};
 use rowlock_facts::attributes::{self, AttributesOf, Patch};
 use rowlock_facts::hall_operation;
 use rowlock_proto::ErrorCode;
@@ -30,11 +33,8 @@ use super::shift::Shift;
 use crate::app::App;
 use crate::events::code_dates::{self, CodeKind, MovedEnd};
 use crate::events::late_sales;
-use crate::events::season_attributes::require_sale_until_deadline;
 use crate::operations::{Run, fingerprint};
-use crate::seasons::guards;
-use crate::terms::codes::{self, ExistingCodes};
-use crate::terms::pricing::removed_taxed_fee;
+use crate::terms::codes;
 
 /// Limits of one command; the core has the same.
 const SEATS_PER_COMMAND_MAX: usize = 10_000;
@@ -105,6 +105,8 @@ pub(super) struct Settings {
     pub(super) risk: RiskLimits,
     pub(super) waitlist: WaitlistRules,
     blocked: Blocked,
+    /// The seats of each channel that a season has. `terms` lacks those channels.
+    season_seats: Vec<Vec<u32>>,
     /// The channel of the late sale, if the event has one.
     late_channel: Option<String>,
     /// `None` if the event has no waiting room, or has closed it.
@@ -139,9 +141,10 @@ impl Settings {
         let mut terms = terms.value;
         // A season's dates are fixed, so no other date gets its channel.
         let seasons = attributes.entries(SEASONS)?;
-        terms
+        let of_seasons = terms
             .channels
-            .retain(|(channel, ..)| seasons.iter().all(|(_, name)| *name != channel.name));
+            .extract_if(.., |(channel, ..)| seasons.iter().any(|(_, name)| *name == channel.name));
+        let season_seats = of_seasons.map(|(.., seats)| seats).collect();
 
         // Reserved places belong to a change of this date alone, which releases them.
         let mut blocked = blocked.value;
@@ -166,6 +169,7 @@ impl Settings {
             risk: risk.value.limits,
             waitlist: waitlist.value.rules,
             blocked,
+            season_seats,
             late_channel: late_sale.map(|names| names.channel),
             waiting_room,
         }))
@@ -173,6 +177,11 @@ impl Settings {
 
     pub(super) const fn spec(&self) -> &EventSpec {
         &self.event.spec
+    }
+
+    /// True if these are the seats that changes of the plan have removed.
+    pub(super) fn has_removed(&self, seats: &BTreeSet<u32>) -> bool {
+        self.blocked.removed == *seats
     }
 
     /// Returns a hash of one of the parts that have no fields, without the counts that sales change.
@@ -256,29 +265,69 @@ impl Settings {
         Ok(matched)
     }
 
+    /// Refuses if a new event with this `spec` could not take all settings.
+    pub(super) fn check_new_date(&self, step: &Run, spec: &EventSpec) -> Result<(), Problem> {
+        let mut new = Box::new(self.clone());
+        (new.event.spec, new.event.state) = (spec.clone(), EventState::Draft);
+        (new.attributes, new.waiting_room) = (AttributesOf::default(), None);
+        new.terms.promotions.clear();
+        new.terms.channels.clear();
+        new.terms.capacities.clear();
+        new.codes.clear();
+        new.season_seats.clear();
+
+        Copying::new(step, self, &new, &BTreeSet::from(Part::OF_NEW_DATE)).check_settings()
+    }
+
     /// Copies these parts to another event.
     pub(super) async fn copy_to(
         &self,
         step: &Run,
-        mut to: Box<Self>,
+        before: Box<Self>,
         parts: &BTreeSet<Part>,
     ) -> Result<(), Problem> {
-        let (app, user, id) = (&step.app, step.by, to.event.id);
+        let mut to = before.clone();
         if parts.contains(&Part::SaleStart) {
             if self.spec().sale_start_ms >= to.spec().date_ms {
                 return Err(Problem::invalid("the sale would open after this date has begun"));
             }
             to.event.spec.sale_start_ms = self.spec().sale_start_ms;
         }
+
         let has_places = parts.contains(&Part::Channels) || parts.contains(&Part::Blocked);
-        let matched =
-            if has_places { Some(Box::pin(self.with_places_of(app, &to)).await?) } else { None };
-        let from = matched.as_deref().unwrap_or(self);
-        let copying = Copying { step, app, from, to: &to, id, parts, user, now_ms: to.now.ms() };
-        for &part in parts {
-            Box::pin(copying.part(part)).await?;
+        let matched = match has_places {
+            true => Some(Box::pin(self.with_places_of(&step.app, &to)).await?),
+            false => None,
+        };
+        let copying = Copying::new(step, matched.as_deref().unwrap_or(self), &to, parts);
+        copying.check_settings()?;
+        Box::pin(copying.check_sales()).await?;
+
+        match Box::pin(copying.write()).await {
+            Err(problem) if problem.status().is_client_error() => {
+                Box::pin(before.write_back(step, parts)).await?;
+                Err(problem)
+            }
+            written => written,
         }
-        Box::pin(copying.attributes()).await
+    }
+
+    /// Gives an event these values again, after it has refused a part of a copy.
+    async fn write_back(&self, step: &Run, parts: &BTreeSet<Part>) -> Result<(), Problem> {
+        let current = match Box::pin(Self::read(&step.app, self.event.id)).await {
+            Err(Error::Refused(_)) => return Ok(()),
+            read => read?,
+        };
+
+        // The other parts only add what was lacking, and buyers may have used that already.
+        let copying = Copying::new(step, self, &current, parts);
+        for &part in parts.range(..Part::Promotions) {
+            match Box::pin(copying.part(part)).await {
+                Err(problem) if problem.status().is_server_error() => return Err(problem),
+                Ok(()) | Err(_) => {}
+            }
+        }
+        Ok(())
     }
 }
 
@@ -293,7 +342,19 @@ struct Copying<'a> {
     now_ms: u64,
 }
 
-impl Copying<'_> {
+impl<'a> Copying<'a> {
+    fn new(step: &'a Run, from: &'a Settings, to: &'a Settings, parts: &'a BTreeSet<Part>) -> Self {
+        let (id, now_ms) = (to.event.id, to.now.ms());
+        Self { step, app: &step.app, from, to, id, parts, user: step.by, now_ms }
+    }
+
+    async fn write(&self) -> Result<(), Problem> {
+        for &part in self.parts {
+            Box::pin(self.part(part)).await?;
+        }
+        Box::pin(self.attributes()).await
+    }
+
     fn key(&self) -> RequestKey {
         self.step.request.step_key()
     }
@@ -336,11 +397,13 @@ impl Copying<'_> {
                 inventory.reprice(id, spec.prices.clone(), user, key).await?;
             }
             Part::TicketTypes if from.ticket_types() != to.ticket_types() => {
-                let types = from.ticket_types();
-                Box::pin(guards::require_concessions(self.app, id, &types)).await?;
-                inventory.set_ticket_types(id, types, user, key).await?;
+                inventory.set_ticket_types(id, from.ticket_types(), user, key).await?;
             }
-            Part::Capacities => self.capacities().await?,
+            Part::Capacities => {
+                if let Some(capacities) = self.new_capacities()? {
+                    inventory.set_capacities(id, capacities, user, key).await?;
+                }
+            }
             Part::Fees => self.fees().await?,
             Part::Taxes => {
                 let (taxes, additional) =
@@ -393,9 +456,6 @@ impl Copying<'_> {
         let Self { app, id, user, .. } = *self;
         let (from, to) = (&self.from.event, &self.to.event);
         let ends_ms = self.shift().with_date(from.life.sale_ends_ms)?;
-        if ends_ms != 0 {
-            Box::pin(require_sale_until_deadline(app, id, ends_ms)).await?;
-        }
         let late_sale = Box::pin(late_sales::prepare_end(self.step, to, ends_ms)).await?;
 
         let times = (from.life.doors_before_ms, from.life.lasts_ms);
@@ -412,7 +472,8 @@ impl Copying<'_> {
         Ok(late_sales::set_end(self.step, to, late_sale, ends_ms).await?)
     }
 
-    async fn capacities(&self) -> Result<(), Problem> {
+    /// Returns the capacities that the date is to get, unless it has them.
+    fn new_capacities(&self) -> Result<Option<Vec<Capacity>>, Problem> {
         let all = &self.from.terms.capacities;
         let days: Vec<Day> = all.iter().filter_map(|(it, _)| it.day).collect();
         let types = self.from.ticket_types();
@@ -426,10 +487,9 @@ impl Copying<'_> {
                 capacities.push(capacity);
             }
         }
-        if !capacities.iter().eq(self.to.terms.capacities.iter().map(|(it, _)| it)) {
-            self.app.inventory.set_capacities(self.id, capacities, self.user, self.key()).await?;
-        }
-        Ok(())
+
+        let is_same = capacities.iter().eq(self.to.terms.capacities.iter().map(|(it, _)| it));
+        Ok((!is_same).then_some(capacities))
     }
 
     async fn fees(&self) -> Result<(), Problem> {
@@ -437,11 +497,6 @@ impl Copying<'_> {
         let (fees, waived) = (&from.terms.fees, &from.terms.price_rules.waived_fees);
         if (fees, waived) == (&to.terms.fees, &to.terms.price_rules.waived_fees) {
             return Ok(());
-        }
-        let removed = removed_taxed_fee(&to.terms, fees);
-        if let Some(name) = removed.filter(|_| !self.parts.contains(&Part::Taxes)) {
-            let detail = format!("a tax of this date refers to the fee {name}; add taxes to parts");
-            return Err(Problem::invalid(detail));
         }
         app.inventory.set_waivable_fees(id, fees.clone(), waived.clone(), user, self.key()).await?;
         Ok(())
@@ -465,37 +520,43 @@ impl Copying<'_> {
         self.patch(patch).await
     }
 
-    async fn promotions(&self) -> Result<(), Problem> {
-        let Self { app, from, to, id, user, .. } = *self;
-        if from.terms.promotions.is_empty() {
-            return Ok(());
-        }
-        let mut existing = ExistingCodes::promotions(app, id).await?;
-        for (it, _) in &from.terms.promotions {
-            let known = to.terms.promotions.iter().find(|(known, _)| known.code == it.code);
-            let known = known.map(|(known, _)| known);
-            if it.closed {
-                if known.is_some_and(|known| !known.closed) {
-                    app.inventory.close_promotion(id, &it.code, user, self.key()).await?;
-                }
-                continue;
-            }
+    /// Returns the open promotions that the date is to have, with its own times.
+    fn copied_promotions(&self) -> Result<Vec<Promotion>, Problem> {
+        let own = self.to.terms.promotions.iter().map(|(it, _)| (it.code.as_str(), it));
+        let own: BTreeMap<&str, &Promotion> = own.collect();
+
+        let mut copied = Vec::new();
+        for (it, _) in self.from.terms.promotions.iter().filter(|(it, _)| !it.closed) {
             // A promotion never changes, so one that the date has keeps its times. The cluster refuses other terms.
-            let period = match known {
+            let period = match own.get(it.code.as_str()) {
                 Some(known) => Some((known.from_ms, known.until_ms)),
                 None => self.period(CodeKind::Promotion, (it.from_ms, it.until_ms))?,
             };
             if let Some((from_ms, until_ms)) = period {
-                existing.add(&it.code)?;
-                let promotion = Promotion { from_ms, until_ms, ..it.clone() };
-                app.inventory.add_promotion(id, promotion, user, self.key()).await?;
+                copied.push(Promotion { from_ms, until_ms, ..it.clone() });
+            }
+        }
+        Ok(copied)
+    }
+
+    async fn promotions(&self) -> Result<(), Problem> {
+        let Self { app, from, to, id, user, .. } = *self;
+        for promotion in self.copied_promotions()? {
+            app.inventory.add_promotion(id, promotion, user, self.key()).await?;
+        }
+
+        for (it, _) in from.terms.promotions.iter().filter(|(it, _)| it.closed) {
+            if to.terms.promotions.iter().any(|(known, _)| known.code == it.code && !known.closed) {
+                app.inventory.close_promotion(id, &it.code, user, self.key()).await?;
             }
         }
         Ok(())
     }
 
-    async fn channels(&self) -> Result<(), Problem> {
-        let Self { app, from, to, id, user, .. } = *self;
+    /// Returns the channels that the date is to have, with its own times, and their seats.
+    fn copied_channels(&self) -> Result<Vec<(Channel, &[u32])>, Problem> {
+        let Self { from, to, .. } = *self;
+        let mut copied = Vec::new();
         for (it, _, seats) in &from.terms.channels {
             let known = to.terms.channels.iter().find(|(known, ..)| known.name == it.name);
             let has_ended = it.released || known.is_some_and(|(known, ..)| known.released);
@@ -505,18 +566,25 @@ impl Copying<'_> {
             if has_ended || is_late_sale {
                 continue;
             }
+
             let period = self.period(CodeKind::Channel, (it.opens_ms, it.closes_ms))?;
-            let Some((opens_ms, closes_ms)) = period else { continue };
+            if let Some((opens_ms, closes_ms)) = period {
+                copied.push((Channel { opens_ms, closes_ms, ..it.clone() }, seats.as_slice()));
+            }
+        }
+        Ok(copied)
+    }
 
-            Box::pin(guards::require_ordinary_channel(app, id, &it.name)).await?;
-
-            let channel = Channel { opens_ms, closes_ms, ..it.clone() };
+    async fn channels(&self) -> Result<(), Problem> {
+        let Self { app, id, user, .. } = *self;
+        for (channel, seats) in self.copied_channels()? {
+            let name = channel.name.clone();
             app.inventory.put_channel(id, channel, user, self.key()).await?;
             for seats in seats.chunks(SEATS_PER_COMMAND_MAX) {
-                let kept = app.inventory.keep_seats(id, &it.name, seats, user, self.key()).await;
+                let kept = app.inventory.keep_seats(id, &name, seats, user, self.key()).await;
                 kept.map_err(|error| Problem::of_event(error, id))?;
             }
-            self.access_codes(&it.name).await?;
+            self.access_codes(&name).await?;
         }
         Ok(())
     }
@@ -550,12 +618,6 @@ impl Copying<'_> {
 
     async fn blocked(&self) -> Result<(), Problem> {
         let Self { app, from, to, id, user, .. } = *self;
-        if !from.blocked.removed.is_empty() && !to.attributes.has(ANNOUNCED_MAP) {
-            // The search index asks for removed seats only if an event has this attribute.
-            let patch = Patch::default().set(ANNOUNCED_MAP, to.spec().map);
-            app.set_attributes(id, patch, user, self.key()).await?;
-        }
-
         for it in &from.blocked.seats {
             if to.blocked.seats.contains(it) {
                 continue;

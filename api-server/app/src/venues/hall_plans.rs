@@ -191,6 +191,10 @@ impl Goal for ChangeHallPlan {
     type State = State;
     type Outcome = Outcome;
 
+    fn skipped(outcome: &Outcome) -> Option<String> {
+        outcome.first_reason()
+    }
+
     fn subject(&self) -> Subject {
         self.0.hall().into()
     }
@@ -215,7 +219,7 @@ impl Goal for ChangeHallPlan {
                 client: &app.inventory,
                 user: run.by,
                 key: venue_edit_key(run.request.key()),
-                plan_key: date.map(|date| renamed_seats::hall::plan_key(run, date)),
+                announces: true,
                 now_ms: time::now_ms(),
             };
 
@@ -229,10 +233,8 @@ impl Goal for ChangeHallPlan {
                 Step::Continue { done, total } => return Ok(Next::Continue { done, total }),
                 Step::Finished(outcome) => outcome,
             };
-            if state.owes_emails() {
-                let (hall, dates) = (self.0.hall(), Vec::from_iter(self.0.dates(state)));
-                Box::pin(renamed_seats::hall::announce(run, (hall, self.organisation()), &dates))
-                    .await?;
+            if let Some(announcement) = self.0.announcement(state) {
+                Box::pin(renamed_seats::hall::announce(run, &announcement)).await?;
             }
             Ok(Next::Finished(outcome))
         };

@@ -5,6 +5,7 @@
 
 use rowlock_client::Principal;
 use rowlock_client::buyers::Correction;
+pub use rowlock_client::key::{is_part_key, part_key};
 use rowlock_client::ledger::ChargebackShift;
 use rowlock_client::moves::{Handover, MovePlan};
 use rowlock_client::purchases::{ChangePart, NewCard};
@@ -12,7 +13,6 @@ use rowlock_client::refunds::BookingRefund;
 use rowlock_client::types::{
     BookingId, Buyer, ChargebackOrder, EventId, ExchangeOrder, RequestKey, Tender, UserId,
 };
-use rowlock_proto::shard::hash64;
 
 #[derive(Clone, Debug)]
 pub enum DateCommand {
@@ -129,23 +129,4 @@ impl PurchaseChange {
         };
         self.steps.into_iter().map(with_key).collect()
     }
-}
-
-/// Returns the idempotency key for one booking's part of a change. Two bookings may be of one event, which takes a key
-/// only once.
-///
-/// The key's lower half is a checksum of its upper half, by which readers of the feed recognise a part. They send no
-/// email about it, because the request sends each person one for the whole change. Servers of different releases must
-/// agree on this formula.
-pub fn part_key(request: RequestKey, booking: BookingId) -> RequestKey {
-    with_checksum(hash64(&[request.to_bytes(), booking.to_bytes()].concat()))
-}
-
-pub fn is_part_key(key: RequestKey) -> bool {
-    u64::try_from(key.0 >> 64).is_ok_and(|upper| key == with_checksum(upper))
-}
-
-fn with_checksum(upper: u64) -> RequestKey {
-    let checksum = hash64(&[b"part of a purchase".as_slice(), &upper.to_be_bytes()].concat());
-    RequestKey((u128::from(upper) << 64) | u128::from(checksum))
 }

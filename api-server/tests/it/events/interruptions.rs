@@ -1,6 +1,7 @@
 //! Changes of runs and halls whose server dies. Nobody repeats the request.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::http::Method;
 use rowlock_client::CLUSTER;
@@ -15,7 +16,10 @@ use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
-use crate::harness::{Server, venue_with_floor};
+use crate::crash_points::CrashPoint;
+use crate::harness::{Reply, Server, event_body, venue_with_floor};
+use crate::mime::Part;
+use crate::support::transfers::emails_to;
 
 /// A hall with the rows A and B on its balcony, and a run in it.
 struct Hall {
@@ -387,4 +391,177 @@ async fn changes_of_one_event_work_before_finalising_and_those_of_several_wait()
     http!(server, "organiser" POST "/events/{event}/dates" {"dates": days(3)} => 409 "upgrade-not-finalized");
     http!(server, "organiser" PATCH "/venues/{venue}" {"name": "Odeon"} => 409 "upgrade-not-finalized");
     assert_eq!(server.cluster.events().await.unwrap().len(), 2);
+}
+
+#[tokio::test]
+async fn date_that_would_refuse_one_part_of_a_change_takes_none() {
+    let hall = Hall::with_dates(2).await;
+    let Hall { server, dates, .. } = &hall;
+    let (source, date) = (&dates[0], &dates[1]);
+    let seats = [server.seats(source).await, server.seats(date).await];
+    hall.set_price(server, 0, 90).await;
+
+    // The date has sold the seat that is to be blocked, and has another channel of the same name.
+    http!(server, "alice" POST "/bookings" {"eventId": date, "seatIds": [seats[1][0]]} => 201);
+    http!(server, "organiser" POST "/events/{source}/block-seats" {"seatIds": [seats[0][0]], "reason": "camera"} => 204);
+    server.set(source, "channels/Press", json!({"maxPlaces": 2})).await;
+    server.set(date, "channels/Press", json!({"maxPlaces": 3})).await;
+
+    for (part, code) in [("blocked", "seat-taken"), ("channels", "channel-exists")] {
+        let revision = hall.events().await[1].revision;
+        http!(server, "organiser" POST "/events/{source}/dates/apply" {"parts": ["prices", part]}
+            => 200, .dates[*].result == ["FAILED"], .dates[0].problem.code == code);
+
+        // Buyers have not seen the other price even for a moment.
+        assert_eq!(hall.events().await[1].revision, revision, "{part}");
+        assert_eq!(hall.prices().await, [9_000, 8_000], "{part}");
+    }
+}
+
+/// Sends a request, and runs `meanwhile` before its command with this number. Returns `None` if it has no such command.
+async fn interleave(
+    server: &Server,
+    command: u32,
+    request: impl Future<Output = Reply>,
+    meanwhile: impl Future<Output = ()>,
+) -> Option<Reply> {
+    let gate = CrashPoint::new(command);
+    *server.cluster.faults.before_command.lock().unwrap() = Some(Arc::clone(&gate));
+
+    let mut request = Box::pin(request);
+    tokio::select! {
+        _ = &mut request => return None,
+        () = gate.stopped() => {}
+    }
+    Box::pin(meanwhile).await;
+    gate.open();
+    Some(request.await)
+}
+
+#[tokio::test]
+async fn date_that_sells_a_seat_during_its_change_gets_its_price_back() {
+    let hall = Hall::with_dates(2).await;
+    let (source, date) = (&hall.dates[0], &hall.dates[1]);
+    let seats = [hall.server.seats(source).await, hall.server.seats(date).await];
+    hall.set_price(&hall.server, 0, 90).await;
+    http!(hall.server, "organiser" POST "/events/{source}/block-seats" {"seatIds": [seats[0][0]], "reason": "camera"} => 204);
+
+    for command in 0.. {
+        let copy = hall.interrupted(u64::MAX, async |_| {}).await;
+        let (server, path) = (&copy.server, format!("/events/{source}/dates/apply"));
+        let apply = server.post(&path, "organiser", json!({"parts": ["prices", "blocked"]}));
+        let buy = async {
+            http!(server, "alice" POST "/bookings" {"eventId": date, "seatIds": [seats[1][0]]});
+        };
+        let Some(reply) = interleave(server, command, apply, buy).await else { break };
+
+        let whole = if reply.at("/failed") == 0 { (9_000, 1) } else { (8_000, 0) };
+        assert_eq!((copy.prices().await[1], copy.blocked_counts().await[1]), whole, "{command}");
+    }
+}
+
+#[tokio::test]
+async fn refused_copy_leaves_no_draft() {
+    let hall = Hall::with_dates(1).await;
+    let (server, event) = (&hall.server, &hall.dates[0]);
+    server.set(event, "promotions/SPRING", json!({"percent": 10})).await;
+
+    // Only a program can add two codes that differ in case alone.
+    let id = event.parse().unwrap();
+    let mut twin = server.cluster.terms(id, 0, 0).await.unwrap().value.promotions[0].0.clone();
+    twin.code = "spring".to_owned();
+    server.cluster.add_promotion(id, twin, CLUSTER, request_key()).await.unwrap();
+
+    http!(server, "organiser" POST "/events/{event}/copy" {"date": days(1)[0]} => 409 "code-exists");
+    http!(server, "organiser" POST "/events/{event}/dates" {"dates": days(1)} => 200, .failed == 1);
+    assert_eq!(hall.events().await.len(), 1);
+}
+
+#[tokio::test]
+async fn event_that_is_created_or_copied_while_its_hall_changes_gets_the_new_plan() {
+    let hall = Hall::with_dates(1).await;
+    let creation = ("/events".to_owned(), event_body(&hall.id));
+    let copying = (format!("/events/{}/copy", hall.dates[0]), json!({"date": days(1)[0]}));
+
+    for (path, body) in [creation, copying] {
+        for command in 0.. {
+            let copy = hall.interrupted(u64::MAX, async |_| {}).await;
+            let request = copy.server.post(&path, "organiser", body.clone());
+            let change = copy.put_plan(plan(3));
+            if interleave(&copy.server, command, request, change).await.is_none() {
+                break;
+            }
+
+            copy.server.recover().await;
+            assert_eq!(copy.seats_on_sale().await, [7, 7], "{path}, before command {command}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn event_that_is_created_before_any_command_of_its_halls_change_gets_the_new_plan() {
+    let hall = Hall::with_dates(1).await;
+    let path = format!("/venues/{}/seat-map", hall.id);
+
+    for command in 0.. {
+        let copy = hall.interrupted(u64::MAX, async |_| {}).await;
+        let change = copy.server.call(Method::PUT, &path, "organiser", "k", Some(plan(1)));
+        let create = async {
+            copy.server.event_with(&hall.id, json!({})).await;
+        };
+        if interleave(&copy.server, command, change, create).await.is_none() {
+            break;
+        }
+        assert_eq!(copy.seats_on_sale().await, [5, 5], "before command {command}");
+    }
+}
+
+#[tokio::test]
+async fn import_that_needs_several_operations_creates_all_events_or_none() {
+    const COUNT: usize = 60;
+    let hall = Hall::with_dates(1).await;
+    let mut event = event_body(&hall.id);
+    event["description"] = json!("a".repeat(16_000));
+    let body = json!({"events": vec![event; COUNT]});
+
+    let mut whole_without_repeat = 0;
+    for commands in 0..6 {
+        let import = async |it: &Hall| {
+            it.server.post("/events/import", "organiser", body.clone()).await;
+        };
+        let copy = hall.interrupted(commands, import).await;
+        copy.server.until_idle().await;
+
+        // A part that awaits its decision stays open, so this takes one round of another server instead of all.
+        let other = copy.server.sibling();
+        copy.server.stop_after(u64::MAX);
+        copy.server.end_leases().await;
+        api_app::operations::round(&other.app, Duration::from_secs(60)).await;
+
+        let created = copy.events().await.len() - 1;
+        assert!(created == 0 || created == COUNT, "{created} events after {commands} commands");
+        whole_without_repeat += usize::from(created == COUNT);
+    }
+    assert!(whole_without_repeat > 0);
+}
+
+#[tokio::test]
+async fn person_with_two_purchases_gets_one_email_about_the_renamed_seats_of_a_hall() {
+    let hall = Hall::with_dates(2).await;
+    let server = &hall.server;
+    for date in &hall.dates {
+        let seats = server.seats(date).await;
+        let hold = http!(server, "alice" POST "/bookings" {"eventId": date, "seatIds": [seats[0]]} => 201);
+        http!(server, "alice" PUT "/bookings/{hold}/buyer" {"email": "alice@example.com"} => success);
+        http!(server, "alice" POST "/bookings/{hold}/payment" {"paymentMethodId": "pm_card_visa", "amount": 80} => 200);
+    }
+    server.skip_feeds().await;
+
+    let renames = [json!({"old": ["BALCONY", "A"], "new": ["BALCONY", "AA"]})];
+    hall.put_plan(json!({"seatList": seat_list(2).replace(",A,", ",AA,"), "renames": renames})).await;
+    server.recover().await;
+
+    let sent = emails_to(server, "alice@example.com");
+    assert_eq!(sent.len(), 1);
+    assert!(Part::parse(&sent[0]).text("text/plain").matches("row AA").count() >= 2);
 }

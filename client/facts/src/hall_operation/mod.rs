@@ -11,7 +11,8 @@
 //! - The runner dies within a date's change: the date's old and new map were stored before, so no label is swapped twice.
 //! - A date refuses after the decision, because its standing places were sold or its cancellation has begun: it keeps its
 //!   plan, and the outcome names it.
-//! - An event is created in the hall meanwhile: the events are listed again just before the hall changes.
+//! - An event is created in the hall meanwhile: the events are listed again before and after the hall changes. An event
+//!   that is too late for both finds the new plan when its creator calls [`catch_up`].
 //! - The hall is edited meanwhile: that is an operation with the same subject, so the two take turns.
 //! - A restore has lost the hall or the edited plan: the reserved seats are released.
 
@@ -20,7 +21,7 @@ mod plans;
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
-use rowlock_client::key::request_key;
+use rowlock_client::key::{part_key, request_key};
 use rowlock_client::plan::PlanErrors;
 use rowlock_client::plan::change::Renames;
 use rowlock_client::plan_changes::SEATS_MAX;
@@ -28,15 +29,17 @@ use rowlock_client::types::{Event, EventId, EventState, Venue, VenueEntry, Venue
 use rowlock_client::{Client, Error, Refusal};
 use rowlock_proto::seat_map::SeatMap;
 use rowlock_proto::shard::hash64;
-use rowlock_proto::{ErrorCode, OrganisationId, RequestKey, SeatMapHash, UserId};
+use rowlock_proto::{BookingId, ErrorCode, OrganisationId, RequestKey, SeatMapHash, UserId};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 pub use self::plans::{Checked, Plans};
-use crate::attributes::values::HallChange;
+use crate::attributes::values::{Followed, HallChange};
 use crate::hall_changes::{self, History};
 
 pub const KIND: &str = "change-hall-plan";
+/// The kind of the operation whose goal is an [`Announcement`].
+pub const ANNOUNCEMENT_KIND: &str = "announce-hall-change";
 /// The reason of the blocks with which the operation reserves seats. A hall has only one such operation at a time.
 pub const RESERVED_REASON: &str = "reserved for a change of the hall's plan";
 
@@ -61,11 +64,19 @@ pub struct Goal {
     plans: OnceLock<Arc<Plans>>,
 }
 
+/// Asks the API servers to tell the holders of the seats that a change has renamed on these dates.
+#[derive(Debug, Deserialize, Serialize)]
+pub struct Announcement {
+    pub hall: u128,
+    pub organisation: Option<u128>,
+    pub dates: Vec<u128>,
+}
+
 /// The events that an operation may change besides those that it names.
 #[derive(Clone, Copy, Debug)]
 pub enum Reach {
     AllOrganisations,
-    /// Those of the organisations that have the hall or one of the named dates.
+    /// Only events of the organisations that have the hall or one of the named dates.
     SameOrganisations,
 }
 
@@ -80,7 +91,7 @@ pub struct State {
     after: Option<[u8; 32]>,
     /// The change of the next date, once it is computed.
     prepared: Option<DateChange>,
-    /// True once a date's change has got a [`Context::plan_key`].
+    /// True once a date's change was prepared by a program that [`Context::announces`].
     owes_emails: bool,
     outcome: Outcome,
 }
@@ -109,6 +120,13 @@ pub struct Outcome {
     pub refusal: Option<Conflict>,
     /// The dates that have kept their plan, because they refused after the decision.
     pub left_out: Vec<Conflict>,
+}
+
+impl Outcome {
+    /// Returns the error code of the refusal, or of the first date that was left out.
+    pub fn first_reason(&self) -> Option<String> {
+        self.refusal.as_ref().or(self.left_out.first()).map(|conflict| conflict.code.clone())
+    }
 }
 
 /// The refusal of a date, or of the hall.
@@ -157,9 +175,9 @@ pub struct Context<'a> {
     pub user: UserId,
     /// The key of the command that gives the hall its plan.
     pub key: RequestKey,
-    /// The key for the next date's change, if the program itself tells the holders of renamed seats at the end. Without
-    /// one, the consumers of the feed do so for each date.
-    pub plan_key: Option<RequestKey>,
+    /// True if the program has the holders of renamed seats told at the end, with one email for all dates. Otherwise the
+    /// consumers of the feed tell them of each date.
+    pub announces: bool,
     pub now_ms: u64,
 }
 
@@ -199,7 +217,7 @@ pub async fn coming_dates(
     Ok(dates)
 }
 
-fn refusal(code: ErrorCode, detail: &str) -> Error {
+pub(crate) fn refusal(code: ErrorCode, detail: &str) -> Error {
     Error::Refused(Refusal {
         code,
         seats: Vec::new(),
@@ -266,6 +284,13 @@ impl Goal {
         self.dates.iter().chain(&state.further).copied().map(EventId)
     }
 
+    /// Returns the emails that a finished change owes, if any.
+    pub fn announcement(&self, state: &State) -> Option<Announcement> {
+        let dates = self.dates(state).map(|date| date.0).collect();
+        let (hall, organisation) = (self.hall, self.organisation);
+        state.owes_emails.then_some(Announcement { hall, organisation, dates })
+    }
+
     /// Takes the next step. After an error, discard `state`, and try again with the stored one.
     pub async fn advance(&self, state: &mut State, context: Context<'_>) -> Result<Step, Error> {
         match Box::pin(self.take_step(state, context)).await {
@@ -325,15 +350,9 @@ impl Goal {
             return Ok(Arc::clone(known));
         }
 
-        let hall = self.read_map(client, self.before).await?;
-        let edited = self.read_map(client, self.edited).await?;
+        let hall = read_map(client, self.hall(), SeatMapHash(self.before)).await?;
+        let edited = read_map(client, self.hall(), SeatMapHash(self.edited)).await?;
         Ok(Arc::clone(self.plans.get_or_init(|| Plans::new(hall, edited, self.renames.clone()))))
-    }
-
-    async fn read_map(&self, client: &Client, map: [u8; 32]) -> Result<SeatMap, Error> {
-        let bytes = client.seat_map(self.hall().slot(), SeatMapHash(map)).await?;
-        SeatMap::decode(&bytes)
-            .map_err(|error| refusal(ErrorCode::SeatMapInvalid, &error.to_string()))
     }
 
     /// Stores the map of [`State::after`].
@@ -371,7 +390,7 @@ impl Goal {
         match visited {
             Ok(prepared) => {
                 state.prepared = prepared;
-                state.owes_emails |= prepared.is_some() && context.plan_key.is_some();
+                state.owes_emails |= prepared.is_some() && context.announces;
             }
             Err(error) => {
                 state.outcome.left_out.push(Conflict::of(Some(id), error)?);
@@ -386,21 +405,21 @@ impl Goal {
         Ok(())
     }
 
-    /// Gives the hall its plan and returns true, unless it finds further dates.
+    /// Gives the hall its plan, unless it finds further dates. Returns true in the step after that.
     async fn change_hall(&self, state: &mut State, context: Context<'_>) -> Result<bool, Error> {
         let Context { client, user, key, now_ms, .. } = context;
         let (hall, map) = (self.hall(), SeatMapHash(self.edited));
         let Some(after) = state.after.map(SeatMapHash) else { return Ok(true) };
-        if client.venue(hall).await?.value.venue.map == map {
+
+        // The last list must be younger than the hall's change, so the hall is read first.
+        let has_changed = client.venue(hall).await?.value.venue.map == map;
+        let further = Box::pin(self.further_dates(state, context)).await?;
+        if has_changed {
+            for date in further {
+                Box::pin(catch_up(client, (date.id, hall, date.spec.map), user)).await?;
+            }
             return Ok(true);
         }
-
-        let known = BTreeSet::from_iter(self.dates(state));
-        let mut further = coming_dates(client, hall, now_ms).await?;
-        further.retain(|date| {
-            let owner = date.spec.organisation.map(|id| id.0);
-            !known.contains(&date.id) && self.owners.as_ref().is_none_or(|all| all.contains(&owner))
-        });
         if !further.is_empty() {
             state.further.extend(further.iter().map(|date| date.id.0));
             return Ok(false);
@@ -415,24 +434,67 @@ impl Goal {
         let capacity = capacity_of(&self.plans(client).await?.edited);
         let venue = Venue { map, capacity, ..client.venue(hall).await?.value.venue };
         client.put_venue(hall, venue, user, key).await?;
-        Ok(true)
+        Ok(false)
+    }
+
+    /// Returns the coming dates that the operation may change, and does not know yet.
+    async fn further_dates(&self, state: &State, context: Context<'_>) -> Result<Vec<Event>, Error> {
+        let known = BTreeSet::from_iter(self.dates(state));
+        let mut further = coming_dates(context.client, self.hall(), context.now_ms).await?;
+        further.retain(|date| {
+            let owner = date.spec.organisation.map(|id| id.0);
+            !known.contains(&date.id) && self.owners.as_ref().is_none_or(|all| all.contains(&owner))
+        });
+        Ok(further)
     }
 }
 
 impl State {
-    /// True if only an API server may finish the operation.
-    pub const fn owes_emails(&self) -> bool {
-        self.owes_emails
-    }
-
     fn give_up(&mut self, refusal: Option<Conflict>) {
         (self.phase, self.next, self.prepared) = (Phase::Releasing, 0, None);
         self.outcome.refusal = refusal;
     }
 }
 
-fn encode(map: &SeatMap) -> Result<Vec<u8>, Error> {
+pub(crate) fn encode(map: &SeatMap) -> Result<Vec<u8>, Error> {
     map.encode().map_err(|error| refusal(ErrorCode::SeatMapInvalid, &error.to_string()))
+}
+
+/// Gives a new event, which was created with `map`, the plan that its hall has got in the same moments. Safe to repeat.
+pub async fn catch_up(
+    client: &Client,
+    (id, hall, map): (EventId, VenueId, SeatMapHash),
+    user: UserId,
+) -> Result<(), Error> {
+    let history = History::read(client, hall).await?;
+    let missed = history.changes.last().filter(|change| change.before == map);
+    let Some((change, plan)) = missed.zip(history.plan) else { return Ok(()) };
+
+    let following = async {
+        let date = client.event(id).await?.value;
+        if date.spec.map != map {
+            return Ok(());
+        }
+
+        // That map has the new labels at the event's indexes, so only the removed seats are left to find.
+        let after = read_map(client, hall, change.after).await?;
+        let plans = Plans::new(after, read_map(client, hall, plan).await?, Renames::default());
+        let rest = plans.of_hall().await?.map_err(|errors| unmatched(&errors))?;
+        let preview = Box::pin(client.preview_plan(&date, rest)).await?;
+        Box::pin(client.change_plan(&preview, user, request_key())).await?;
+
+        let next = history.with_next(client.event(id).await?.value.spec.map, change.after);
+        let followed = Followed { count: next.count - 1, ..next };
+        hall_changes::record_followed(client, id, followed, user.into(), request_key()).await
+    };
+
+    // The event refuses only if another program has changed or sold it since its creation.
+    Box::pin(following).await.or_else(|error| Conflict::of(Some(id), error).map(drop))
+}
+
+async fn read_map(client: &Client, hall: VenueId, map: SeatMapHash) -> Result<SeatMap, Error> {
+    let bytes = client.seat_map(hall.slot(), map).await?;
+    SeatMap::decode(&bytes).map_err(|error| refusal(ErrorCode::SeatMapInvalid, &error.to_string()))
 }
 
 /// Checks that a date can take the plan, and blocks the seats whose sale would prevent that.
@@ -440,7 +502,8 @@ async fn reserve(plans: &Arc<Plans>, id: EventId, context: Context<'_>) -> Resul
     let Context { client, user, .. } = context;
     let date = client.event(id).await?.value;
     let preview = match plans.check(client, &date).await? {
-        Checked::Done | Checked::OwnPlan | Checked::Closed => return Ok(()),
+        Checked::Done | Checked::Closed => return Ok(()),
+        Checked::OwnPlan => return Err(changed_separately()),
         Checked::Unmatched(errors) => return Err(unmatched(&errors)),
         Checked::Previewed(_, preview) => preview,
     };
@@ -494,7 +557,8 @@ impl Date<'_> {
         let date = client.event(self.id).await?.value;
         let preview = match self.plans.check(client, &date).await? {
             Checked::Done => {
-                if self.history.is_followed_by(client, &date).await? {
+                let change = self.after.map(|after| (&self.plans.hall, after));
+                if Box::pin(self.history.has_change(client, &date, change)).await? {
                     self.record(date.spec.map).await?;
                 }
                 return Ok(None);
@@ -510,8 +574,13 @@ impl Date<'_> {
         let needs_record = self.after.is_some()
             && Box::pin(self.history.prepare_date(client, &date, user.into(), request_key()))
                 .await?;
-        let key = self.context.plan_key.unwrap_or_else(request_key).0;
-        Ok(Some(DateChange { from: date.spec.map.0, to: to.0, needs_record, key }))
+
+        // The consumers of the feed skip a command that has the key of a part.
+        let key = match self.context.announces {
+            true => part_key(request_key(), BookingId(self.id.0)),
+            false => request_key(),
+        };
+        Ok(Some(DateChange { from: date.spec.map.0, to: to.0, needs_record, key: key.0 }))
     }
 
     async fn change(&self, change: DateChange) -> Result<(), Error> {

@@ -4,7 +4,6 @@
 mod currency;
 mod draft;
 mod hall;
-mod load;
 mod sale;
 mod sample;
 mod schedule;

@@ -1,7 +1,7 @@
 //! How far the bookings of a purchase have followed its changes (`sales/purchase_changes.rs`). They may lie in different
 //! shards, so each shard only lists its own, and `rowctl verify` compares them. The same goes for the dates of renewals.
 
-use rowlock_proto::ids::{BookingId, EventId};
+use rowlock_proto::ids::{BookingId, EventId, RequestKey};
 use rowlock_types::money::Chargeback;
 use rowlock_types::money::seasons::SeasonDate;
 use rowlock_types::moves::MoveState;
@@ -25,6 +25,8 @@ pub struct Member {
     pub chargebacks: Vec<Chargeback>,
     /// The amount that was charged, and neither paid back, carried on nor charged back.
     pub kept: u64,
+    /// The keys of its refunds and exchanges.
+    pub change_keys: Vec<RequestKey>,
 }
 
 impl Member {
@@ -48,6 +50,9 @@ impl Member {
             .map(|known| (known.plan.new, epoch_at_move_to(known.plan.new)))
             .collect();
 
+        let refund_keys = booking.refunds().iter().map(|refund| refund.key);
+        let exchanges = booking.money.iter().flat_map(|money| &money.exchanges);
+
         let is_linked = origin.is_some() || !parts.is_empty() || !moves.is_empty();
         is_linked.then(|| Self {
             booking: booking.id,
@@ -58,6 +63,7 @@ impl Member {
             moves,
             chargebacks: booking.money.iter().flat_map(|it| &it.chargebacks).cloned().collect(),
             kept: booking.net_charged(event.total_of(booking)),
+            change_keys: refund_keys.chain(exchanges.map(|exchange| exchange.key)).collect(),
         })
     }
 }

@@ -1,10 +1,12 @@
 //! The steps that imports of JSON and of tables share: the operation that creates their events.
 
 use api_base::problem::Problem;
+use api_base::time;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use rowlock_client::operations::GOAL_BYTES_MAX;
-use rowlock_client::types::{EventState, OrganisationId};
+use rowlock_client::types::OrganisationId;
+pub(super) use rowlock_facts::import_operation::{EVENTS_MAX, Options};
+use rowlock_facts::import_operation::{self, Decision, Imported, NewEvent};
 use rowlock_proto::{ErrorCode, EventId};
 use serde::{Deserialize, Serialize};
 
@@ -12,13 +14,12 @@ use super::results::ImportedEvent;
 use crate::app::Call;
 use crate::events::batch::{self, Batch, Effect, EventResult, Results};
 use crate::events::drafts::Draft;
-use crate::operations::{Goal, Next, Run, Subject, fingerprint};
+use crate::operations::{self, Goal, Next, Origin, Run, Subject, fingerprint};
 
-pub(super) const EVENTS_MAX: usize = 500;
 /// Limit of the events that are checked at once.
 pub(super) const CONCURRENT_CHECKS_MAX: usize = 8;
-/// The events of one operation leave room for the rest of its goal.
-const EVENT_BYTES_MAX: usize = GOAL_BYTES_MAX - (32 << 10);
+/// Interval at which a part of a large import looks for its decision.
+const DECISION_INTERVAL_MS: u64 = 1_000;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Job<'a> {
@@ -37,14 +38,6 @@ impl Checked {
     pub(super) fn answered(result: ImportedEvent) -> Self {
         Self::Answered(Box::new(result))
     }
-}
-
-/// The settings of a whole import.
-#[derive(Clone, Copy, Debug, Deserialize, Serialize)]
-pub(super) struct Options {
-    pub(super) publishes: bool,
-    /// True if an id follows from the event's line, so that another import may have created the event.
-    pub(super) is_table: bool,
 }
 
 impl Job<'_> {
@@ -77,16 +70,28 @@ impl Job<'_> {
                 Checked::Answered(answer) => answers.push(*answer),
                 Checked::Accepted(draft) => {
                     answers.push(ImportedEvent::default());
-                    drafts.push((position, *draft));
+                    drafts.push((position, draft.0));
                 }
             }
         }
 
-        for (number, drafts) in split(drafts).into_iter().enumerate() {
-            let positions = Vec::from_iter(drafts.iter().map(|(position, _)| *position));
-            let goal = ImportEvents { import: self.call.request.id(), options, drafts };
-            let mut results =
-                batch::perform(self.call, fingerprint(&(body, options, number)), goal).await?;
+        let Call { app, caller, request } = self.call;
+        let input_of = |number: usize| fingerprint(&(body, options, number));
+        let key_of = |number: usize| batch::key_of(self.call, input_of(number), 0);
+        let (subject, now_ms) = (EventId(request.id()), time::now_ms());
+        let goals = import_operation::Goal::all_of(subject, options, (&[], drafts), key_of, now_ms);
+
+        // The last operation decides the others, so those are stored before it, and awaited after it.
+        let mut goals = Vec::from_iter(goals.into_iter().map(ImportEvents).enumerate());
+        for (number, goal) in goals.iter().rev().skip(1) {
+            let origin = Origin { key: key_of(*number), by: caller.user };
+            operations::start(app, origin, goal.clone()).await?;
+        }
+        goals.reverse();
+
+        for (number, goal) in goals {
+            let positions = Vec::from_iter(goal.0.events.iter().map(|(position, _)| *position));
+            let mut results = batch::perform(self.call, input_of(number), goal).await?;
 
             for position in positions {
                 answers[position] = ImportedEvent::of(results.take(&position.to_string())?);
@@ -96,97 +101,62 @@ impl Job<'_> {
     }
 }
 
-/// Divides a list that is too large for one operation.
-fn split(drafts: Vec<(usize, Draft)>) -> Vec<Vec<(usize, Draft)>> {
-    let mut parts: Vec<Vec<(usize, Draft)>> = Vec::new();
-    let mut room = 0;
-    for draft in drafts {
-        let bytes = serde_json::to_vec(&draft).map_or(0, |stored| stored.len());
-        match parts.last_mut() {
-            Some(part) if bytes <= room => part.push(draft),
-            Some(_) | None => {
-                parts.push(vec![draft]);
-                room = EVENT_BYTES_MAX;
-            }
-        }
-        room = room.saturating_sub(bytes);
-    }
-    parts
-}
-
 #[derive(Clone, Debug, Deserialize, Serialize)]
-pub(crate) struct ImportEvents {
-    /// An id that follows from the request, since the events have no common subject.
-    import: u128,
-    options: Options,
-    /// Each event with its position in the request.
-    drafts: Vec<(usize, Draft)>,
-}
+#[serde(transparent)]
+pub(crate) struct ImportEvents(import_operation::Goal);
 
 impl ImportEvents {
-    async fn import(&self, draft: &Draft, run: &Run) -> Result<EventResult, Problem> {
-        let id = draft.id();
-        let (effect, is_draft) = match Box::pin(self.create(draft, run)).await {
-            Ok(created) => created,
-            Err(problem) => return EventResult::refused(None, problem),
-        };
-
-        let result = EventResult::of(id, effect);
-        if self.options.publishes
-            && is_draft
-            && let Err(error) =
-                run.app.inventory.publish_event(id, run.by, run.request.step_key()).await
-        {
-            return result.with_refusal(Problem::of_event(error, id));
+    async fn take_step(&self, results: &mut Results, run: &Run) -> Result<Next<Results>, Problem> {
+        let (client, now_ms) = (&run.app.inventory, time::now_ms());
+        if results.is_empty() {
+            match self.0.decision(client, now_ms).await? {
+                Decision::Made => self.0.put_halls(client, run.by).await?,
+                Decision::Awaited => {
+                    return Ok(Next::WaitUntil { due_ms: now_ms + DECISION_INTERVAL_MS });
+                }
+                Decision::Abandoned => {
+                    let detail = "the import was interrupted before it had begun; send it again";
+                    return Ok(Next::Refused(Problem::new(ErrorCode::Unavailable, detail)));
+                }
+            }
         }
-        Ok(result)
+
+        let names = Vec::from_iter(self.0.events.iter().map(|(position, _)| position.to_string()));
+        let import = move |next: usize| self.import(&self.0.events[next].1, run).boxed();
+        results.advance(&names, import).await
     }
 
-    /// Also returns false if the event is known to be past its draft.
-    async fn create(&self, draft: &Draft, run: &Run) -> Result<(Effect, bool), Problem> {
-        let (inventory, id) = (&run.app.inventory, draft.id());
+    async fn import(&self, event: &NewEvent, run: &Run) -> Result<EventResult, Problem> {
+        let imported = Box::pin(self.0.import(&run.app.inventory, event, run.by)).await;
+        let Imported { is_new, refusal, .. } = match imported {
+            Ok(imported) => imported,
+            Err(error) => return EventResult::refused(None, error.into()),
+        };
 
-        if self.options.is_table {
-            match inventory.event(id).await {
-                Ok(found) => {
-                    let is_draft = found.value.state == EventState::Draft;
-                    if inventory.request_key_of(id.slot(), id.0).await? != Some(draft.key()) {
-                        return Ok((Effect::Exists, is_draft));
-                    }
-                    Box::pin(draft.set_attributes(run)).await?;
-                    return Ok((Effect::Created, is_draft));
-                }
-                Err(error) if error.code() == Some(ErrorCode::EventNotFound) => {}
-                Err(error) => return Err(error.into()),
-            }
-        }
-
-        match Box::pin(draft.create_whole(run)).await {
-            Ok(()) => Ok((Effect::Created, true)),
-            // Another import of the same line was faster.
-            Err(problem)
-                if self.options.is_table && problem.code() == ErrorCode::IdempotencyKeyReused =>
-            {
-                Ok((Effect::Exists, true))
-            }
-            Err(problem) => Err(problem),
+        let id = event.id();
+        let result = EventResult::of(id, if is_new { Effect::Created } else { Effect::Exists });
+        match refusal {
+            Some(error) => result.with_refusal(Problem::of_event(error, id)),
+            None => Ok(result),
         }
     }
 }
 
 impl Goal for ImportEvents {
-    const KIND: &'static str = "import-events";
+    const KIND: &'static str = import_operation::KIND;
     type State = Results;
     type Outcome = Results;
 
+    fn skipped(results: &Results) -> Option<String> {
+        results.first_reason()
+    }
+
     fn subject(&self) -> Subject {
-        EventId(self.import).into()
+        self.0.subject().into()
     }
 
     fn organisation(&self) -> Option<OrganisationId> {
-        // The outcome names all events, so only an organisation that has them all may see it.
-        let first = self.drafts.first()?.1.organisation();
-        first.filter(|_| self.drafts.iter().all(|(_, draft)| draft.organisation() == first))
+        self.0.organisation()
     }
 
     fn is_exclusive(&self) -> bool {
@@ -194,7 +164,7 @@ impl Goal for ImportEvents {
     }
 
     fn waits_for_upgrade(&self) -> bool {
-        self.drafts.len() > 1
+        self.0.events.len() > 1
     }
 
     fn advance<'a>(
@@ -202,15 +172,13 @@ impl Goal for ImportEvents {
         results: &'a mut Results,
         run: &'a Run,
     ) -> BoxFuture<'a, Result<Next<Results>, Problem>> {
-        let names = Vec::from_iter(self.drafts.iter().map(|(position, _)| position.to_string()));
-        let import = move |next: usize| self.import(&self.drafts[next].1, run).boxed();
-        async move { results.advance(&names, import).await }.boxed()
+        self.take_step(results, run).boxed()
     }
 }
 
 impl Batch for ImportEvents {
     fn drop_succeeded(&mut self, results: &Results) -> bool {
-        self.drafts.retain(|(position, _)| !results.has_succeeded(&position.to_string()));
-        !self.drafts.is_empty()
+        self.0.events.retain(|(position, _)| !results.has_succeeded(&position.to_string()));
+        !self.0.events.is_empty()
     }
 }

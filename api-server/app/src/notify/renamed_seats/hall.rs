@@ -1,29 +1,31 @@
-//! Tells of the seats that a change of a hall has renamed on several dates. A person gets one email for a purchase, such as
-//! a season ticket, which has all its dates.
+//! Tells of the seats that a change of a hall has renamed on several dates. A person gets one email for all their dates and
+//! purchases.
 //!
 //! The feed's consumers skip the parts of such a change, since they can't know which dates will follow. The mailing is an
-//! operation of its own, so the hall does not wait for it. The code handles these failures:
-//! - The server dies: another one repeats the page, with the same Message-IDs.
+//! operation of its own, so the hall does not wait for it. It first finds all recipients, and then writes to them in the
+//! order of a hash of their addresses. The code handles these failures:
+//! - The server dies: the recipients are too many to store, so another one finds them again. It repeats the last page of
+//!   emails, with the same Message-IDs.
 //! - The hall changes again meanwhile: the goal has the renamed seats, and each email shows the names of its moment.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 
 use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
-use api_domain::purchase::{has_links, part_key};
-use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::Error;
-use rowlock_client::types::{
-    BookingId, BookingState, EventId, OrganisationId, RequestKey, UserId, VenueId,
-};
+use rowlock_client::types::{BookingState, EventId, OrganisationId, RequestKey, UserId, VenueId};
+use rowlock_facts::hall_operation::{ANNOUNCEMENT_KIND, Announcement};
 use rowlock_proto::shard::hash64;
 use serde::{Deserialize, Serialize};
+use tokio::sync::Mutex;
 
 use super::{holders_of, set_announced, unannounced_seats};
 use crate::access::booking_pages::read_orders;
 use crate::access::find::optional;
-use crate::access::{purchases, sold_by};
+use crate::access::sold_by;
 use crate::app::App;
 use crate::auth::emails::require_mailer;
 use crate::delivery::email_queue::Priority;
@@ -32,27 +34,45 @@ use crate::notify::people::Person;
 use crate::notify::ticket_change::TicketChange;
 use crate::notify::trigger::Trigger;
 use crate::notify::{NOBODY, Notifier, none_if_missing};
-use crate::operations::{self, Goal, Next, Origin, Run, Subject};
+use crate::operations::{self, Goal, Next, Origin, Run, Subject, fingerprint};
 
-const PAGE_BOOKINGS: u32 = 32;
+const PAGE_BOOKINGS: u32 = 500;
+const PAGE_PEOPLE: usize = 32;
+const CONCURRENT_READS_MAX: usize = 16;
+/// Limit of the bookings in one email, so that an agency's can be queued and read.
+const EMAIL_BOOKINGS_MAX: usize = 100;
 
-/// Returns the key under which an operation changes the plan of a date that it will [`announce`].
-pub(crate) fn plan_key(run: &Run, date: EventId) -> RequestKey {
-    part_key(run.request.key(), BookingId(date.0))
+/// The announcement of a change that `rowctl` has finished.
+#[derive(Debug, Deserialize, Serialize)]
+#[serde(transparent)]
+pub(crate) struct AnnounceHallChange(Announcement);
+
+impl Goal for AnnounceHallChange {
+    const KIND: &'static str = ANNOUNCEMENT_KIND;
+    type State = ();
+    type Outcome = ();
+
+    fn subject(&self) -> Subject {
+        VenueId(self.0.hall).into()
+    }
+
+    fn advance<'a>(
+        &'a self,
+        (): &'a mut (),
+        run: &'a Run,
+    ) -> BoxFuture<'a, Result<Next<()>, Problem>> {
+        async move { Box::pin(announce(run, &self.0)).await.map(Next::Finished) }.boxed()
+    }
 }
 
-/// Begins the mailing about `dates`, once all their plans are changed. Safe to repeat.
-pub(crate) async fn announce(
-    run: &Run,
-    (venue, organisation): (VenueId, Option<OrganisationId>),
-    dates: &[EventId],
-) -> Result<(), Problem> {
+/// Begins the mailing about the dates, once all their plans are changed. Safe to repeat.
+pub(crate) async fn announce(run: &Run, announcement: &Announcement) -> Result<(), Problem> {
     let app = &run.app.without_record();
-    let organisation = organisation.map(|id| id.0);
-    let mut goal = AnnounceRenamedSeats { venue: venue.0, organisation, groups: Vec::new() };
+    let Announcement { hall: venue, organisation, ref dates } = *announcement;
+    let mut goal = AnnounceRenamedSeats { venue, organisation, ..AnnounceRenamedSeats::default() };
 
     let mut changed = Vec::new();
-    for &id in dates {
+    for id in dates.iter().copied().map(EventId) {
         let Some(event) = none_if_missing(app.inventory.event(id).await)? else { continue };
         if let Some(seats) = unannounced_seats(app, &event).await? {
             goal.add(id, &seats);
@@ -71,11 +91,23 @@ pub(crate) async fn announce(
     Ok(())
 }
 
-#[derive(Debug, Deserialize, Serialize)]
+#[derive(Debug, Default, Deserialize, Serialize)]
 pub(crate) struct AnnounceRenamedSeats {
     venue: u128,
     organisation: Option<u128>,
     groups: Vec<Group>,
+    #[serde(skip)]
+    found: Mutex<Recipients>,
+}
+
+/// The recipients that this runner has found so far.
+#[derive(Debug, Default)]
+struct Recipients {
+    /// The position of the next date to read, and the sequence number of the booking after which it goes on.
+    date: usize,
+    after: u32,
+    /// The notices of each person, by a hash of the address and of the organisation that writes to it.
+    people: BTreeMap<u64, Vec<Notice>>,
 }
 
 /// Dates on which the same seats were renamed.
@@ -86,11 +118,11 @@ struct Group {
     seats: String,
 }
 
-/// The position of a date, and the sequence number of the booking after which it goes on.
 #[derive(Debug, Default, Deserialize, Serialize)]
 pub(crate) struct Cursor {
-    date: usize,
-    after: u32,
+    /// The hash of the last person who has got their email.
+    after: Option<u64>,
+    done: usize,
 }
 
 fn encode_seats(seats: &BTreeSet<u32>) -> String {
@@ -127,24 +159,30 @@ impl AnnounceRenamedSeats {
         require_mailer(app)?;
 
         let mailing = Mailing::new(app, self, run.key);
-        let dates = Vec::from_iter(self.groups.iter().flat_map(|group| &group.dates));
-        let Some(&&date) = dates.get(cursor.date) else { return Ok(Next::Finished(())) };
+        let found = &mut *self.found.lock().await;
+        let count = |people: usize| u32::try_from(people).unwrap_or(u32::MAX);
 
-        let page = read_orders(app, EventId(date), cursor.after, PAGE_BOOKINGS).await;
-        let (orders, next) = optional(page)?.unwrap_or_default();
+        if let Some(&date) = self.groups.iter().flat_map(|group| &group.dates).nth(found.date) {
+            Box::pin(mailing.find_people(EventId(date), found)).await?;
+            return Ok(Next::Continue { done: count(cursor.done), total: count(found.people.len()) });
+        }
 
+        let rest = (cursor.after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
+        let page = Vec::from_iter(found.people.range(rest).take(PAGE_PEOPLE));
         let mut tasks = Vec::new();
-        for order in orders {
-            if !mailing.holders(&order).is_empty() {
-                tasks.push(mailing.notify(order).boxed());
+        for (_, notices) in &page {
+            for notices in notices.chunks(EMAIL_BOOKINGS_MAX) {
+                tasks.push(mailing.notify(notices).boxed());
             }
         }
         mailing.notifier.run_until_stop(tasks).await?;
 
-        (cursor.date, cursor.after) = next.map_or((cursor.date + 1, 0), |next| (cursor.date, next));
-        let [done, total] =
-            [cursor.date, dates.len()].map(|count| u32::try_from(count).unwrap_or(u32::MAX));
-        Ok(if done == total { Next::Finished(()) } else { Next::Continue { done, total } })
+        if page.len() < PAGE_PEOPLE {
+            return Ok(Next::Finished(()));
+        }
+        cursor.after = page.last().map(|(person, _)| **person);
+        cursor.done += page.len();
+        Ok(Next::Continue { done: count(cursor.done), total: count(found.people.len()) })
     }
 }
 
@@ -176,8 +214,8 @@ impl Goal for AnnounceRenamedSeats {
 
 struct Mailing {
     notifier: Notifier,
-    /// The position of each date in the mailing, and the index of its seats.
-    dates: BTreeMap<EventId, (usize, usize)>,
+    /// The index of each date's seats.
+    dates: BTreeMap<EventId, usize>,
     seats: Vec<BTreeSet<u32>>,
     /// Stands for the change in the Message-IDs.
     revision: u64,
@@ -188,8 +226,7 @@ impl Mailing {
         let (mut dates, mut seats) = (BTreeMap::new(), Vec::new());
         for group in &goal.groups {
             for &date in &group.dates {
-                let position = dates.len();
-                dates.insert(EventId(date), (position, seats.len()));
+                dates.insert(EventId(date), seats.len());
             }
             seats.push(decode_seats(&group.seats));
         }
@@ -202,38 +239,44 @@ impl Mailing {
     /// Returns the users who have a valid ticket of the order for a renamed seat.
     fn holders(&self, order: &StoredOrder) -> BTreeSet<UserId> {
         match self.dates.get(&order.event) {
-            Some(&(_, index)) if order.state == BookingState::Confirmed => {
+            Some(&index) if order.state == BookingState::Confirmed => {
                 holders_of(order, &self.seats[index])
             }
             Some(_) | None => BTreeSet::new(),
         }
     }
 
-    /// Writes to those for whom this is the first booking of its purchase that the mailing comes to.
-    async fn notify(&self, order: StoredOrder) -> Result<(), Error> {
-        let (app, id) = (&self.notifier.app, order.id);
-        let mut orders = vec![order.clone()];
-        if has_links(&order, &order.ledger) {
-            orders = Box::pin(purchases::of(app, order)).await?.bookings().cloned().collect();
-        }
-        orders
-            .sort_by_key(|order| (self.dates.get(&order.event).copied(), order.id.locator().seq()));
+    /// Adds the recipients in the next page of a date's bookings.
+    async fn find_people(&self, date: EventId, found: &mut Recipients) -> Result<(), Error> {
+        let app = &self.notifier.app;
+        let event = none_if_missing(app.inventory.event(date).await)?;
+        let sender = event.and_then(|event| event.spec.organisation).map(|id| id.0);
 
-        let mut notices_to = BTreeMap::<String, Vec<Notice>>::new();
-        for order in &orders {
-            for (address, notice) in self.notices(order).await? {
-                notices_to.entry(address).or_default().push(notice);
-            }
-        }
+        let page = read_orders(app, date, found.after, PAGE_BOOKINGS).await;
+        let (orders, next) = optional(page)?.unwrap_or_default();
+        let reads = Vec::from_iter(orders.iter().map(|order| self.notices(order).boxed()));
+        let notices: Vec<_> =
+            stream::iter(reads).buffered(CONCURRENT_READS_MAX).boxed().try_collect().await?;
 
-        for mut notices in notices_to.into_values() {
-            let first = notices.remove(0);
-            if first.booking == id
-                && let Some((order, event)) = read_order(app, id).await?
+        for (address, notice) in notices.into_iter().flatten() {
+            let person = fingerprint(&(sender, address));
+            found.people.entry(person).or_default().push(notice);
+        }
+        (found.date, found.after) = next.map_or((found.date + 1, 0), |next| (found.date, next));
+        Ok(())
+    }
+
+    /// Writes one email for the notices of a person. It begins with the first booking that still has a renamed seat.
+    async fn notify(&self, notices: &[Notice]) -> Result<(), Error> {
+        let mut rest = notices;
+        while let Some((first, others)) = rest.split_first() {
+            if let Some((order, event)) = read_order(&self.notifier.app, first.booking).await?
+                && !self.holders(&order).is_empty()
             {
-                let notice = Notice { other_notices: notices, ..first };
-                self.notifier.email_person(&order, &event, notice).await?;
+                let notice = Notice { other_notices: others.to_vec(), ..first.clone() };
+                return self.notifier.email_person(&order, &event, notice).await;
             }
+            rest = others;
         }
         Ok(())
     }
