@@ -35,6 +35,7 @@ const NOT_CALLED: &[(&str, &[&str])] = &[
         &["DELETE /seasons/{}"],
     ),
     ("it changes no order", &["POST /seasons/{}/read-subscribers", "POST /seasons/{}/reminders"]),
+    ("it offers each batch as the route for one batch does", &["POST /seasons/{}/renewal-lists"]),
     (
         "it changes an account's profile or how its owner signs in, and no order",
         &[

@@ -104,9 +104,6 @@ fn check_operation(cell: Cell) -> Result<(), Exclusion> {
         Renew | RenewOneSeat | Substitute | CorrectPrice | Reprice | Extend | ExtendAll
         | OfferAgain | OfferLate | Decline => exclude_if(!is_open, "there is no open renewal"),
         CorrectAddress | Erase => Ok(()),
-        RemoveSeat if cell.product == Product::OldRenewal && cell.state == State::Fresh => Err(
-            "the later dates of such an offer are safe only once a server has held them, which it begins when it starts",
-        ),
         ChangePlan | RemoveSeat => {
             exclude_if(cell.entry != Entry::ViaFirst, "the request names no booking")?;
             exclude_if(

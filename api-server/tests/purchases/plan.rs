@@ -39,9 +39,10 @@ const PINNED: &[&str] = &[
     "Single/Desk/CorrectWhileVoid/TakenBack/ViaFirst",
     "Season/Desk/Exchange/Fresh/ViaLater",
     "Season/Guest/RefundSeatRemaining/Concession/ViaFirst",
+    "OldRenewal/Guest/RemoveSeat/Fresh/ViaFirst",
+    "OldRenewal/Desk/RemoveSeat/Fresh/ViaFirst",
+    "OldRenewal/DeskNoEmail/RemoveSeat/Fresh/ViaFirst",
     "OldRenewal/Guest/RemoveSeat/Completed/ViaFirst",
-    "OldRenewal/Desk/RemoveSeat/Completed/ViaFirst",
-    "OldRenewal/DeskNoEmail/RemoveSeat/Completed/ViaFirst",
     "OldRenewal/Guest/Renew/Fresh/ViaFirst",
     "OldRenewal/Desk/Renew/Fresh/ViaFirst",
 ];

@@ -9,9 +9,8 @@ use rowlock_client::plan::PlanErrors;
 use rowlock_client::plan::change::{DateComparison, PlanChange, Renames};
 use rowlock_client::plan_changes::{PlanPreview, SEATS_MAX};
 use rowlock_client::types::{Event, EventState, Position};
-use rowlock_facts::attributes::Patch;
-use rowlock_facts::attributes::keys::event::{RENAMED_FROM, SEASONS};
-use rowlock_facts::{hall_changes, hall_renames};
+use rowlock_facts::attributes::keys::event::SEASONS;
+use rowlock_facts::{hall_changes, hall_renames, incomplete_renewals};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::seat_map::SeatMap;
 use serde::Deserialize;
@@ -194,6 +193,10 @@ impl Edit {
         event: &Event,
         change: PlanChange,
     ) -> Result<PlanPreview, Problem> {
+        if incomplete_renewals::may_lose_places(&app.layout_of(event).await?.map, &change) {
+            app.hold_renewals_on(event.id).await?;
+        }
+
         let plan = Box::pin(app.inventory.preview_plan(event, change)).await?;
         if plan.change.removed.len() > SEATS_MAX {
             let detail =
@@ -252,7 +255,6 @@ pub async fn change(
     let Preview { current, plan, .. } = preview(app, &event, edited).await?;
     plan.check().map_err(|error| Problem::of_event(error, id))?;
 
-    // Both records only describe the plan that the event has now, so they are true even if the change never follows.
     let has_renames = !hall_renames::renamed(&current.map, &plan.change.map).is_empty();
     let (principal, key) = (caller.user.into(), request.step_key());
     Box::pin(hall_changes::record_before_own_change(
@@ -263,12 +265,6 @@ pub async fn change(
         key,
     ))
     .await?;
-
-    // An offer of renewals warns of the old labels.
-    if !plan.change.renamed.is_empty() && !app.fresh_attributes(id).await?.has(RENAMED_FROM) {
-        let patch = Patch::default().set(RENAMED_FROM, event.spec.map);
-        Box::pin(app.set_attributes(id, patch, caller.user, request.step_key())).await?;
-    }
 
     let goal = Box::pin(ReplaceMap::prepare(call, &event, plan)).await?;
     operations::perform(app, Origin::of(call), goal).await?;

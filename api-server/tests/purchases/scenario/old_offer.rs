@@ -4,15 +4,12 @@
 use api_app::auth::orders::current_token;
 use api_app::request::Request;
 use api_app::seasons::Season;
+use api_app::seasons::records::facts;
 use api_oracle::{Credential, Person};
 use rowlock_client::key::request_key;
-use rowlock_client::seasons::{SeasonDate, SeasonHold};
-use rowlock_client::terms::Channel;
+use rowlock_client::seasons::{SeasonChannel, SeasonDate, SeasonFacts, SeasonHold};
 use rowlock_client::types::{Buyer, RequestKey};
 use rowlock_client::{CLUSTER, subject};
-use rowlock_facts::attributes::Patch;
-use rowlock_facts::attributes::keys::season as key;
-use rowlock_facts::attributes::names::SeasonRecord;
 use serde_json::{Value, json};
 
 use super::calendar::RENEWAL_DEADLINE_DAY;
@@ -66,20 +63,22 @@ impl Scenario<'_> {
         let app = &self.server.app;
         for date in &season.dates {
             let name = &season.name;
-            let channel = Channel { name: name.clone(), closes_ms: until_ms, ..Channel::default() };
-            app.inventory.put_channel(date.id, channel, CLUSTER, request_key()).await.unwrap();
+            let stored = app.inventory.date_seasons(date.id).await.unwrap().value.remove(0);
+            let channel = SeasonChannel::KeepUntil { closes_ms: until_ms };
+            let put = app.inventory.put_date_season(date.id, stored, channel, CLUSTER, request_key());
+            put.await.unwrap();
 
             let keep =
                 app.inventory.keep_seats(date.id, name, &SEAT_INDEXES, CLUSTER, request_key());
             keep.await.unwrap();
         }
 
-        let patch = Patch::default()
-            .set(key::RENEWAL_DATE, season.next().id)
-            .set(key::RENEW_UNTIL, until_ms)
-            .set(key::KEPT_UNTIL, until_ms);
-        let record = SeasonRecord::of(&season.id);
-        app.set_attributes(record, patch, CLUSTER, request_key()).await.unwrap();
+        let first = season.next().id;
+        let record_deadline = |facts: &mut SeasonFacts| {
+            facts.renewal_date = Some(first);
+            (facts.renew_until_ms, facts.kept_until_ms) = (until_ms, until_ms);
+        };
+        facts::update(app, &season.id, CLUSTER.into(), record_deadline).await.unwrap();
     }
 
     /// Runs one round of the background work that holds the other dates of such an offer.
