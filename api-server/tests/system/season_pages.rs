@@ -113,6 +113,22 @@ async fn subscriber_of_the_desk_renews_in_two_taps() {
 }
 
 #[tokio::test]
+async fn desk_shows_the_refused_rows_of_a_list_that_was_sent_elsewhere() {
+    let server = server();
+    let season = Season::open(&server).await;
+    let list = [subscriber("ann", &[1]), subscriber("bo", &[1])];
+    http!(server, "organiser" POST ("/seasons/{}/renewal-lists", season.id)
+        {"renewUntil": in_days(&server, 10), "subscribers": list} => 202);
+
+    let mut desk = Browser::at_desk(&server, Screen::Phone).await;
+    desk.see("Seasons").await;
+    desk.run(&format!("location.hash = '#/seasons/{}/renewals'", season.id)).await;
+    desk.see("Renewals offered: 1").await;
+    desk.click("Left out: 1").await;
+    desk.see("Subscriber 2").await;
+}
+
+#[tokio::test]
 async fn phone_offers_renewals_from_a_spreadsheet_and_says_who_gets_no_email() {
     let server = server();
     let season = Season::open(&server).await;

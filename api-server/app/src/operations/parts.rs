@@ -134,7 +134,8 @@ async fn store<T: Serialize + Sync>(
     parts: &[&[T]],
 ) -> Result<(), Problem> {
     let client = app.for_attempt(None).inventory;
-    let open = client.operations(client.shard_of(subject.slot), &OperationFilter::default()).await?;
+    let open =
+        client.operations(client.shard_of(subject.slot), &OperationFilter::default()).await?;
     let stored_count = open.iter().filter(|operation| operation.kind == Part::KIND).count();
     if stored_count + parts.len() > OPEN_PARTS_MAX {
         let detail = "other long lists are in progress; try again in a few minutes";

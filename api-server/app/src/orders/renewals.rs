@@ -370,7 +370,8 @@ impl Batch<'_> {
             serde_json::json!([reference, person, record.seats, record.standing]).to_string()
         };
         let identity = identity_with(&reference);
-        let bare_identity = (!reference.is_empty() && !person.is_empty()).then(|| identity_with(""));
+        let bare_identity =
+            (!reference.is_empty() && !person.is_empty()).then(|| identity_with(""));
 
         let substitutes = self.substitutes.iter().filter(|it| record.seats.contains(&it.own_seat));
         let exceptions = Exceptions { prices: None, substitutes: substitutes.copied().collect() };
@@ -481,7 +482,7 @@ impl Batch<'_> {
         }
 
         self.claimed.extend(wanted);
-        let has_substitute = 
+        let has_substitute =
             |seat: u32| exceptions.substitutes.iter().any(|it| it.own_seat == seat);
         self.to_keep.extend(own_seats.iter().copied().filter(|&seat| !has_substitute(seat)));
         Ok(())
@@ -574,7 +575,12 @@ impl Renewal {
         Row { claimant: self.claimant(), guests }
     }
 
-    async fn was_offered(&self, app: &App, dates: &[EventId], identity: &str) -> Result<bool, Error> {
+    async fn was_offered(
+        &self,
+        app: &App,
+        dates: &[EventId],
+        identity: &str,
+    ) -> Result<bool, Error> {
         let (guest, key) = self.lead_of(identity, 0);
         for &date in dates {
             if app.inventory.has_hold(date, guest, key).await?.value {
@@ -827,7 +833,8 @@ async fn offer_batch(
     let mut decisions = Vec::new();
     for (renewal, &row) in renewals.into_iter().zip(rows) {
         decisions.push(async move {
-            let deciding = async { Box::pin(renewal?.decide(app, (season, others), row, options)).await };
+            let deciding =
+                async { Box::pin(renewal?.decide(app, (season, others), row, options)).await };
             match deciding.await {
                 Err(problem) if problem.status().is_server_error() => Err(problem),
                 verdict => Ok(verdict),
@@ -861,7 +868,8 @@ async fn offer_batch(
             kept: batch.kept_seats(&shared),
             offers,
         };
-        for (position, outcome) in positions.into_iter().zip(Box::pin(goal.perform(sender)).await?) {
+        for (position, outcome) in positions.into_iter().zip(Box::pin(goal.perform(sender)).await?)
+        {
             outcomes[position] = outcome;
         }
     }

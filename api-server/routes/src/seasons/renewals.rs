@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use api_app::app::Call;
 use api_app::orders::renewals::extensions::{self, ExtendedRenewals, RenewalExtension};
 use api_app::orders::renewals::reminders::{self, NewReminders};
-use api_app::orders::renewals::{self, NewRenewals, RenewalResults, SubstituteSeat, details, lists};
+use api_app::orders::renewals::{
+    self, NewRenewals, RenewalResults, SubstituteSeat, details, lists,
+};
 use api_app::seasons::Season;
 use api_app::seasons::subscribers::{self, SubscribedPlace, SubscriberList, SubscriberTable};
 use api_base::money::Amount;

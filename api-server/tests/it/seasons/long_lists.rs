@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 
 use super::interruptions::copy_of;
 use super::renewals::pay;
+use crate::cluster::Cluster;
 use crate::harness::{Reply, Server};
-use crate::support::cluster::Cluster;
 use crate::support::seasons::{Season, dates, in_days, renewal_tokens, subscriber};
 
 /// Returns the subscribers of these seats. They have no address, so that nobody writes their emails.
@@ -25,7 +25,10 @@ fn fans(seats: RangeInclusive<u32>) -> Vec<Value> {
 
 /// Returns rows that are refused without a command, since the plan lacks their seat.
 fn strangers(count: usize) -> Vec<Value> {
-    vec![json!({"name": "Nemo", "places": [{"section": "Nemo", "row": "A", "seatNumber": "1"}]}); count]
+    vec![
+        json!({"name": "Nemo", "places": [{"section": "Nemo", "row": "A", "seatNumber": "1"}]});
+        count
+    ]
 }
 
 async fn send_list(season: &Season<'_>, key: &str, subscribers: &[Value]) -> Reply {

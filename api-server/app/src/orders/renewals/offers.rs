@@ -25,8 +25,8 @@ use serde::{Deserialize, Serialize};
 use super::other_tickets::{Claimant, OtherTickets, Row, already_offered, person_of};
 use super::reminders::EmailSettings;
 use super::{
-    CONCURRENT_OFFERS_MAX, Renewal, Sender, are_seats_on_sale, next_date,
-    progress_at, record_deadline, taken,
+    CONCURRENT_OFFERS_MAX, Renewal, Sender, are_seats_on_sale, next_date, progress_at,
+    record_deadline, taken,
 };
 use crate::app::App;
 use crate::operations::{self, Goal, Next, Origin, Run, StoredRefusal, Subject};
@@ -422,7 +422,8 @@ async fn leave_cancelled_date(run: &Run, id: &str) -> Result<(), Problem> {
 
     Box::pin(next_date::release_orphans(app, &run.request, &season)).await?;
     let date = season.next().id;
-    let pause = |facts: &mut SeasonFacts| (facts.renewal_date, facts.is_paused) = (Some(date), true);
+    let pause =
+        |facts: &mut SeasonFacts| (facts.renewal_date, facts.is_paused) = (Some(date), true);
     Ok(Box::pin(facts::update(&run.app, id, Principal::seller(run.by), pause)).await?)
 }
 

@@ -354,7 +354,8 @@ impl OtherTickets {
                     continue;
                 }
                 let fits = |ticket: &&Ticket| ticket.is_renewal && rule(row, &ticket.claimant);
-                found.renewal = unexplained.iter().position(fits).map(|at| unexplained.remove(at).lead);
+                found.renewal =
+                    unexplained.iter().position(fits).map(|at| unexplained.remove(at).lead);
             }
         }
 
