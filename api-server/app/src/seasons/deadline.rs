@@ -41,7 +41,11 @@ impl OpenRenewals {
             return Ok(Self::default());
         }
         if found.value.state == EventState::Cancelled {
-            return Ok(Self { until_ms: facts.renew_until_ms, are_moving: true, ..Self::default() });
+            return Ok(Self {
+                until_ms: facts.renew_until_ms,
+                are_moving: true,
+                ..Self::default()
+            });
         }
         Self::on_date(app, season, date, now_ms).await
     }

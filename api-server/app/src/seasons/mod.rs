@@ -81,8 +81,11 @@ pub(crate) async fn leads_page(
     date: EventId,
     after: u32,
 ) -> Result<(Vec<SeasonBooking>, Option<u32>), Error> {
-    let filter =
-        SeasonHoldFilter { season: season.to_owned(), only_leads: true, ..SeasonHoldFilter::default() };
+    let filter = SeasonHoldFilter {
+        season: season.to_owned(),
+        only_leads: true,
+        ..SeasonHoldFilter::default()
+    };
     Ok(app.inventory.season_holds(date, &filter, after, subscribers::PAGE_BOOKINGS).await?.value)
 }
 

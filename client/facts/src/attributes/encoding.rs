@@ -10,8 +10,7 @@ use serde_json::{Map, Value, json};
 
 use super::values::{
     Concession, DatesChange, Followed, HallChange, Identity, NameClaim, RefundRefusal, RefusalKind,
-    RunChange,
-    ShardBacklog, UnresolvedPayment,
+    RunChange, ShardBacklog, UnresolvedPayment,
 };
 
 #[derive(Clone, Debug)]

@@ -15,16 +15,17 @@ use rowlock_proto::{BookingId, BookingReference, EventId, OrganisationId, SeatMa
 use serde_json::{Map, Value};
 
 use super::encoding::{
-    CONCESSIONS_JSON, DATES_CHANGE_JSON, RUN_CHANGE, FOLLOWED, HALL_CHANGE, HEX, HEX_LIST, IDENTITY_JSON, JSON_OBJECT, MAP_HASH,
-    NAME_CLAIM, OFF, ONE, PADDED_HEX, PAUSE_PREFIX, PAUSED_WEBHOOK_ID, REFUND_NUMBER,
-    REFUND_REFUSAL, REFUSAL_PREFIX, RGB, SHARD_BACKLOG, TEXTS_JSON, TRUE, WEBHOOK_ID,
-    WEBHOOK_PREFIX, list, plain,
+    CONCESSIONS_JSON, DATES_CHANGE_JSON, FOLLOWED, HALL_CHANGE, HEX, HEX_LIST, IDENTITY_JSON,
+    JSON_OBJECT, MAP_HASH, NAME_CLAIM, OFF, ONE, PADDED_HEX, PAUSE_PREFIX, PAUSED_WEBHOOK_ID,
+    REFUND_NUMBER, REFUND_REFUSAL, REFUSAL_PREFIX, RGB, RUN_CHANGE, SHARD_BACKLOG, TEXTS_JSON,
+    TRUE, WEBHOOK_ID, WEBHOOK_PREFIX, list, plain,
 };
 use super::key::{Family, Key};
 use super::names;
 use super::row::{Copying, Erasure, Restoring, Row, table};
 use super::values::{
-    Concession, DatesChange, RunChange, Followed, HallChange, Identity, NameClaim, RefundRefusal, ShardBacklog,
+    Concession, DatesChange, Followed, HallChange, Identity, NameClaim, RefundRefusal, RunChange,
+    ShardBacklog,
 };
 #[cfg(test)]
 use super::values::{RefusalKind, UnresolvedPayment};

@@ -83,9 +83,14 @@ pub struct DatesChange {
 pub enum DatesChangeKind {
     #[default]
     Amount,
-    Tickets { block: bool },
+    Tickets {
+        block: bool,
+    },
     /// The new seats, and the id of their reservation.
-    Exchange { taken: Vec<u32>, reservation: u128 },
+    Exchange {
+        taken: Vec<u32>,
+        reservation: u128,
+    },
 }
 
 /// The latest change of its run that has come to a date. The dates of a change form a ring, so each can vouch for another.

@@ -83,7 +83,9 @@ def records_are_complete(session: Session) -> Iterator[Finding]:
             holds = {"event": date, "seasonHolds": {"season": season, "onlyLeads": True}}
             leads = query(playground, date, {"listBookings": holds})["seasonHolds"].get("bookings", [])
             lead_count += len(leads)
-            yield from expect(f"leads of {season} without a subscription", sum("subscription" not in it for it in leads), 0)
+            yield from expect(
+                f"leads of {season} without a subscription", sum("subscription" not in it for it in leads), 0
+            )
 
     yield from expect("having found any season ticket", lead_count > 0, True)
 

@@ -111,7 +111,8 @@ impl ChangeSeason {
         }
 
         let origin = (Principal::seller(run.by), run.request.key());
-        facts::update_once(&run.app, &season.id, origin, |it| self.settings.apply(season, it)).await?;
+        facts::update_once(&run.app, &season.id, origin, |it| self.settings.apply(season, it))
+            .await?;
 
         // The facts have changed, so the operation must not be refused from here on.
         if self.settings.name_concessions() {

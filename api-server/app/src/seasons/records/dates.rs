@@ -34,7 +34,10 @@ pub(crate) async fn read(app: &App, date: EventId, id: &str) -> Result<Option<Da
 pub(crate) async fn put(run: &Run, date: EventId, record: &DateSeason) -> Result<(), Error> {
     let (by, key) = (Principal::seller(run.by), run.request.step_key());
     let inventory = &run.app.inventory;
-    inventory.put_date_season(date, record.clone(), SeasonChannel::Unchanged, by, key).await.map(drop)
+    inventory
+        .put_date_season(date, record.clone(), SeasonChannel::Unchanged, by, key)
+        .await
+        .map(drop)
 }
 
 pub(crate) async fn remove(run: &Run, date: EventId, id: &str) -> Result<(), Error> {
@@ -81,6 +84,8 @@ pub(crate) async fn change_channel(
             let channel = Channel { name: name.to_owned(), closes_ms, ..Channel::default() };
             inventory.put_channel(date, channel, run.by, key).await.map(drop)
         }
-        SeasonChannel::Release => inventory.release_channel(date, name, run.by, key).await.map(drop),
+        SeasonChannel::Release => {
+            inventory.release_channel(date, name, run.by, key).await.map(drop)
+        }
     }
 }

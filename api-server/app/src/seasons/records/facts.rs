@@ -141,7 +141,8 @@ pub(crate) async fn create(
     }
 
     let deleted = app.inventory.season(id).await?.value.filter(|record| !exists(record));
-    let written = app.inventory.put_season(id, deleted, Some(facts.clone()), by, request_key()).await;
+    let written =
+        app.inventory.put_season(id, deleted, Some(facts.clone()), by, request_key()).await;
     forget(app, id);
     written.map(drop)
 }

@@ -109,7 +109,8 @@ pub(crate) async fn complete_renewals(
     // A lead's own operation leaves it complete, but the dates must not get their records before that.
     let (mut leads, next) = leads_page(app, &season.id, date, after).await?;
     let busy = busy_subjects(app, date.slot()).await?;
-    if leads.iter().any(|lead| busy.contains(&lead.order.id.0) && holds::is_incomplete(&lead.order)) {
+    if leads.iter().any(|lead| busy.contains(&lead.order.id.0) && holds::is_incomplete(&lead.order))
+    {
         return Err(Problem::new(ErrorCode::Unavailable, "a renewal is being completed"));
     }
     leads.retain(|lead| is_renewal(&lead.order) && !busy.contains(&lead.order.id.0));
@@ -182,7 +183,8 @@ async fn add_subscription(app: &App, season: &Season, lead: &SeasonBooking) -> R
     let converted = subscription::of(app, season, lead).await?;
 
     // A refusal means that the lead has got a newer record, or that its expired hold was deleted.
-    let put = app.inventory.put_subscription(lead.order.id, None, converted, CLUSTER, request_key());
+    let put =
+        app.inventory.put_subscription(lead.order.id, None, converted, CLUSTER, request_key());
     unless_refused(put.await).map(drop)
 }
 
@@ -200,7 +202,9 @@ async fn record_on_date(
     }
 
     if season.includes(date) && leftovers::channel_of(app, date.id, &season.name).await?.is_none() {
-        unless_refused(Box::pin(setup::put_channel(run, season, date, season.kept_until_ms)).await)?;
+        unless_refused(
+            Box::pin(setup::put_channel(run, season, date, season.kept_until_ms)).await,
+        )?;
     }
 
     if dates::read(app, date.id, &season.id).await?.as_ref() != Some(record) {
@@ -222,13 +226,22 @@ pub(crate) struct MigrateSeason {
 pub(crate) enum Phase {
     #[default]
     New,
-    Completing { after: u32 },
-    Subscribing { date: u32, after: u32 },
+    Completing {
+        after: u32,
+    },
+    Subscribing {
+        date: u32,
+        after: u32,
+    },
     Recording,
 }
 
 impl MigrateSeason {
-    pub(crate) fn new(id: &str, organisation: Option<OrganisationId>, found_on: &[EventId]) -> Self {
+    pub(crate) fn new(
+        id: &str,
+        organisation: Option<OrganisationId>,
+        found_on: &[EventId],
+    ) -> Self {
         Self {
             season: id.to_owned(),
             organisation: organisation.map(|organisation| organisation.0),
@@ -273,6 +286,11 @@ impl MigrateSeason {
 
     /// Returns false if nothing is left to migrate.
     async fn begin(&self, run: &Run, season: &Season) -> Result<bool, Problem> {
+        // Each shard of a season's dates asks for its migration, and another may have come first.
+        if is_current(&run.app, &season.id).await? {
+            return Ok(false);
+        }
+
         for date in &season.dates {
             if !operations::is_available(&run.app, date.id.slot()).await? {
                 let detail = "a date of the season lies in a shard without cluster version 5";
@@ -327,7 +345,9 @@ impl MigrateSeason {
                 let id = season.dates[date as usize].id;
                 match Box::pin(add_subscriptions(app, &season, id, after)).await? {
                     Some(after) => Phase::Subscribing { date, after },
-                    None if date + 1 < date_count => Phase::Subscribing { date: date + 1, after: 0 },
+                    None if date + 1 < date_count => {
+                        Phase::Subscribing { date: date + 1, after: 0 }
+                    }
                     None => Phase::Recording,
                 }
             }

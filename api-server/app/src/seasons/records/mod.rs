@@ -17,12 +17,14 @@ use rowlock_facts::attributes::values::Concession;
 
 /// Returns concessions as the typed records have them.
 pub(crate) fn typed_concessions(concessions: &[Concession]) -> Vec<ConcessionPrice> {
-    let typed = |it: &Concession| ConcessionPrice { name: it.name.clone(), prices: it.prices.clone() };
+    let typed =
+        |it: &Concession| ConcessionPrice { name: it.name.clone(), prices: it.prices.clone() };
     concessions.iter().map(typed).collect()
 }
 
 /// Returns concessions as attributes and the goals of operations have them.
 pub(crate) fn plain_concessions(concessions: &[ConcessionPrice]) -> Vec<Concession> {
-    let plain = |it: &ConcessionPrice| Concession { name: it.name.clone(), prices: it.prices.clone() };
+    let plain =
+        |it: &ConcessionPrice| Concession { name: it.name.clone(), prices: it.prices.clone() };
     concessions.iter().map(plain).collect()
 }

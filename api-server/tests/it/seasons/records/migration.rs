@@ -113,7 +113,8 @@ async fn migration_ends_whole_wherever_its_server_stops() {
         Box::pin(server.recover()).await;
 
         let subscriptions = typed_records(&season).await;
-        let mut found = Vec::from_iter(subscriptions.iter().map(|it| (&*it.reference, it.is_declined)));
+        let mut found =
+            Vec::from_iter(subscriptions.iter().map(|it| (&*it.reference, it.is_declined)));
         found.sort_unstable();
         assert_eq!(found, [("", false), ("", true), ("customer 17", false)]);
 
@@ -130,13 +131,13 @@ async fn migration_ends_whole_wherever_its_server_stops() {
 }
 
 #[tokio::test]
-async fn offer_on_the_first_date_alone_protects_a_later_date_before_any_background_work() {
+async fn change_of_a_date_migrates_its_season_and_completes_its_offers_on_the_spot() {
     let server = &old_server();
     let season = Season::open(server).await;
     hold_first_date(&season).await;
     server.cluster.finalize().await;
 
-    http!(server, "organiser" POST ("/events/{}/end", season.events[2]) {} => 409 "event-state-conflict");
+    http!(server, "organiser" PUT ("/events/{}/channels/Sundays", season.events[2]) {} => 409 "season-indivisible");
     assert_eq!(season.states().await, ["RARAA"; 3]);
     assert_eq!(typed_records(&season).await.len(), 2);
 
@@ -155,7 +156,11 @@ async fn archived_season_that_its_list_has_dropped_is_migrated() {
     season.buy("alice", &[0]).await;
 
     let unlist = Patch::default().remove(LAST_DATES.of(&season.id));
-    server.app.set_attributes(list_of(&season).await, unlist, CLUSTER, request_key()).await.unwrap();
+    server
+        .app
+        .set_attributes(list_of(&season).await, unlist, CLUSTER, request_key())
+        .await
+        .unwrap();
     server.cluster.advance(400 * DAY_MS);
     server.cluster.finalize().await;
 
@@ -212,7 +217,8 @@ async fn dates_that_differ_after_a_restore_follow_their_season() {
     inventory.remove_date_season(ids[1], &season.id, CLUSTER, request_key()).await.unwrap();
     let mut closed = inventory.date_seasons(ids[2]).await.unwrap().value.remove(0);
     closed.is_closed = true;
-    let put = inventory.put_date_season(ids[2], closed, SeasonChannel::Unchanged, CLUSTER, request_key());
+    let put =
+        inventory.put_date_season(ids[2], closed, SeasonChannel::Unchanged, CLUSTER, request_key());
     put.await.unwrap();
 
     let server = &Server::over(first.cluster.restored().await, Arc::clone(&first.app.provider));

@@ -2,3 +2,4 @@
 
 mod migration;
 mod removal;
+mod subscriptions;

@@ -54,7 +54,8 @@ async fn offer_with_terms(server: &Server, data: Data) -> (Season<'_>, String, B
     let season = Season::of_dates(server, 4).await;
     let mut ann = subscriber("ann", &[1]);
     ann["reference"] = json!("customer 17");
-    let substitutes = json!([{"eventId": season.events[3], "seat": seat(1), "substitute": seat(3)}]);
+    let substitutes =
+        json!([{"eventId": season.events[3], "seat": seat(1), "substitute": seat(3)}]);
     http!(server, "organiser" POST ("/seasons/{}/renewals", season.id)
         {"renewUntil": in_days(server, 10), "subscribers": [ann], "substitutes": substitutes} => .kept == 1);
 
@@ -171,12 +172,15 @@ async fn work_on_all_renewals_stores_no_outcome_for_each() {
     let (season, token, lead) = Box::pin(offer_with_terms(server, Data::Typed)).await;
     let path = format!("/seasons/{}", season.id);
     http!(server, "organiser" PATCH "{path}/renewals" {"renewUntil": in_days(server, 12)} => .extended == 1);
-    http!(server, "organiser" PATCH "{path}" {"prices": {"Balcony": 80, "Floor": 300}} => 200);
+    http!(server, "organiser" PATCH "{path}" {"prices": {"Balcony": 80, "Floor": 300}, "repriceRenewals": true} => 200);
     Box::pin(move_on(&season, &token)).await;
 
     let client = &server.app.inventory;
-    let filter =
-        OperationFilter { subject: Some(lead.0), with_finished: true, ..OperationFilter::default() };
+    let filter = OperationFilter {
+        subject: Some(lead.0),
+        with_finished: true,
+        ..OperationFilter::default()
+    };
     let mut kinds = Vec::new();
     for listed in client.operations(client.shard_of(lead.slot()), &filter).await.unwrap() {
         let stored = client.operation(listed.id).await.unwrap().value.unwrap();
