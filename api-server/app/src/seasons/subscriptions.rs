@@ -18,9 +18,9 @@ use api_domain::moves::moved_to;
 use api_domain::owner::{Contact, Owner, StoredOrder};
 use api_domain::places::PlaceKind;
 use api_domain::purchase::Purchase;
-use rowlock_client::Error;
 use rowlock_client::seasons::{SeasonBooking, SubscribedPlaces, Subscription};
 use rowlock_client::types::{BookingId, BookingState, Buyer, Event, EventId, EventState};
+use rowlock_client::{Error, Principal};
 use rowlock_proto::ErrorCode;
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -460,7 +460,7 @@ pub async fn set(
         }
         record.places = Some(to_stored(labels.date, &places, types));
     };
-    let origin = (caller.user.into(), request.key());
+    let origin = (Principal::seller(caller.user), request.key());
     Box::pin(subscription::update_once(app, &season, root, origin, change)).await?;
     Box::pin(read(app, booking)).await.map_err(Problem::after_side_effect)
 }
@@ -504,7 +504,7 @@ pub(crate) async fn follow_remaining_dates(
         let types = concessions::redistribute(typed, &new, &on_tickets);
         record.places = Some(to_stored(next.id, &new, types));
     };
-    Box::pin(subscription::update(app, &season, root, (*by).into(), change)).await?;
+    Box::pin(subscription::update(app, &season, root, Principal::seller(*by), change)).await?;
     Ok(())
 }
 

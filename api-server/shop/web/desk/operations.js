@@ -150,7 +150,8 @@ function notice(operation) {
  * @param {Operation} operation
  */
 function isWorthShowing({ kind, status, reason, progress }) {
-  if (kind === "compare-payments") return status === "OVERDUE";
+  // A list of renewals shows its own progress, so its batches and its stored rows need no notice either.
+  if (["compare-payments", "offer-renewals", "operation-part"].includes(kind)) return status === "OVERDUE";
   return status !== "RUNNING" || reason !== undefined || progress.total > 1;
 }
 

@@ -108,16 +108,16 @@ async fn table_needs_no_more_queries_for_more_subscribers() {
     let table = format!("/seasons/{}/subscriptions", season.id);
 
     let mut query_counts = Vec::new();
-    for (sold, offered) in [(0, 3), (1, 4)] {
+    for (count, sold, price, offered) in [(1, 0, 100, 3), (2, 3, 300, 2)] {
         let held = http!(server, "organiser" POST ("/seasons/{}/desk-bookings", season.id)
             {"seatIds": [seats[sold]], "buyer": {"name": format!("Buyer {sold}")}} => 201);
-        http!(server, "organiser" POST "/bookings/{held}/confirm-direct" with cash(100) => 200);
+        http!(server, "organiser" POST "/bookings/{held}/confirm-direct" with cash(price) => 200);
         let mut without_address = subscriber(&format!("fan{offered}"), &[offered]);
         without_address["email"] = json!("");
         check!(season.offer(&json!([without_address])).await => .kept == 1);
 
         // The first reading fills the caches of plans.
-        http!(server, "organiser" GET "{table}" => .counts.paid == sold + 1, .counts.open == sold + 1);
+        http!(server, "organiser" GET "{table}" => .counts.paid == count, .counts.open == count);
         server.cluster.faults.record_calls();
         http!(server, "organiser" GET "{table}" => 200);
         query_counts.push(server.cluster.faults.recorded_calls().len());
@@ -185,7 +185,8 @@ async fn last_date_stands_in_for_a_lead_whose_sale_a_restore_has_lost() {
     // Only the shard of the last date has the payment.
     let restored = old.cluster.restored().await;
     let total = restored.booking_now(last).await.total;
-    let payment = OrderPayment { intent: "pi_1".to_owned(), ..OrderPayment::default() };
+    let mut payment = OrderPayment::default();
+    payment.intent.push_str("pi_1");
     restored.join_order(last, lead, 1, total, CLUSTER, request_key()).await.unwrap();
     restored.settle_part(last, lead, 1, Some(payment), CLUSTER, request_key()).await.unwrap();
 
@@ -279,9 +280,8 @@ async fn table_has_each_person_once_and_is_filtered_paged_and_downloaded() {
     http!(server, "organiser" DELETE ("/bookings/{}/season", ann.text_at("/subscriptions/0/bookingId")) => 204);
     http!(server, "organiser" GET "{path}?status=DECLINED" => .total == 1, .counts.open == 2);
 
-    let mut again = subscriber("ann", &[1]);
-    again["reference"] = json!("again");
-    check!(season.offer(&json!([again])).await => .kept == 1);
+    http!(server, "organiser" POST ("/seasons/{}/renewals", season.id)
+        {"renewUntil": in_days(server, 10), "subscribers": [subscriber("ann", &[1])], "again": true} => .kept == 1);
     let first = http!(server, "organiser" GET "{path}?limit=2" => .total == 3, .counts.declined == 0, .subscriptions len 2);
     http!(server, "organiser" GET ("{path}?limit=2&cursor={}", first.text_at("/nextCursor")) => .subscriptions len 1);
 
