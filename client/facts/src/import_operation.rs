@@ -5,7 +5,7 @@
 //! - The program dies before it has stored the last: the others create nothing, and give up after ten minutes.
 //! - It dies later: each event is created under a key that the goal has, so the next runner recognises and completes it.
 //! - The hall gets a new plan meanwhile: the event follows that change before it is published.
-//! - The cluster refuses an event: the others go on.
+//! - The cluster refuses an event or a hall: the others go on.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -173,20 +173,28 @@ impl Goal {
         })
     }
 
-    /// Creates the new halls, which is the first step.
-    pub async fn put_halls(&self, client: &Client, user: UserId) -> Result<(), Error> {
+    /// Creates the new halls, which is the first step. Returns the name of each that the cluster refuses, with the reason.
+    pub async fn put_halls(
+        &self,
+        client: &Client,
+        user: UserId,
+    ) -> Result<Vec<(&str, Error)>, Error> {
+        let mut refused = Vec::new();
         for NewHall { id, venue } in &self.halls {
             // A hall that an earlier runner has created may have been edited since.
             match client.venue(*id).await {
-                Err(Error::Refused(_)) => {}
-                found => {
-                    found?;
-                    continue;
-                }
+                Ok(_) => continue,
+                Err(error) if is_refusal(&error) => {}
+                Err(error) => return Err(error),
             }
-            client.put_venue(*id, venue.clone(), user, request_key()).await?;
+
+            match client.put_venue(*id, venue.clone(), user, request_key()).await {
+                Ok(_) => {}
+                Err(error) if is_refusal(&error) => refused.push((venue.name.as_str(), error)),
+                Err(error) => return Err(error),
+            }
         }
-        Ok(())
+        Ok(refused)
     }
 
     /// Creates one of the events, and publishes it if the import does so. Safe to repeat.
@@ -214,7 +222,7 @@ impl Goal {
         let was_due = self.options.publishes && is_draft;
         let mut refusal = None;
         if was_due && let Err(error) = client.publish_event(id, user, request_key()).await {
-            if error.code().is_none_or(|code| code.http_status() >= 500) {
+            if !is_refusal(&error) {
                 return Err(error);
             }
             refusal = Some(error);
@@ -261,6 +269,11 @@ impl Goal {
             Some((spec.map, Arc::clone(&bytes)));
         Ok(bytes)
     }
+}
+
+/// True if the cluster has refused a command for good. Any other error calls for another try.
+pub fn is_refusal(error: &Error) -> bool {
+    error.code().is_some_and(|code| code.http_status() < 500)
 }
 
 fn split(events: Vec<(usize, NewEvent)>) -> Vec<Vec<(usize, NewEvent)>> {

@@ -11,7 +11,9 @@ use rowlock_client::plan::change::PlanChange;
 use rowlock_client::types::{Event, VenueId};
 use rowlock_client::{CLUSTER, Client};
 use rowlock_cluster_base::context::Context;
-use rowlock_facts::hall_operation::{self, ANNOUNCEMENT_KIND, Announcement, Checked, Goal, Plans, Reach, State, Step};
+use rowlock_facts::hall_operation::{
+    self, ANNOUNCEMENT_KIND, Announcement, Checked, Goal, Plans, Reach, State, Step,
+};
 use rowlock_facts::{hall_changes, hall_renames, incomplete_renewals};
 use rowlock_proto::seat_map::SeatMap;
 use rowlock_proto::{OrganisationId, RequestKey, UserId};
@@ -225,7 +227,8 @@ async fn run(
 
     let bar = context.reporter.progress("changing dates");
     loop {
-        let step = hall_operation::Context { client: steps, user, key, announces, now_ms: now_ms() };
+        let step =
+            hall_operation::Context { client: steps, user, key, announces, now_ms: now_ms() };
         match lease.keep_during(Box::pin(goal.advance(&mut state, step))).await? {
             Step::Continue { done, total } => {
                 lease.save(serde_json::to_vec(&state)?, done, total).await?;

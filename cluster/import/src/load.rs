@@ -189,7 +189,14 @@ async fn import(
     loaded: &mut Loaded,
     progress: &ProgressBar,
 ) -> Result<(), Error> {
-    repeat(|| goal.put_halls(client, author())).await?;
+    for (name, error) in repeat(|| goal.put_halls(client, author())).await? {
+        let Error::Refused(refusal) = error else { continue };
+        let refused = Refused { what: format!("venue '{name}'"), reason: refusal.to_string() };
+        if !loaded.refused.contains(&refused) {
+            loaded.venues_created = loaded.venues_created.saturating_sub(1);
+            loaded.refused.push(refused);
+        }
+    }
 
     let mut steps = Vec::new();
     for (_, event) in &goal.events {
@@ -224,7 +231,8 @@ async fn import(
 /// Returns, for each draft, true if its event exists. Changes nothing.
 pub async fn find_events(client: &Client, events: &[EventDraft]) -> Result<Vec<bool>, Error> {
     let ids: Vec<_> = events.iter().map(|draft| draft.id).collect();
-    let found = stream::iter(ids).map(|id| async move { exists(repeat(|| client.event(id)).await) });
+    let found =
+        stream::iter(ids).map(|id| async move { exists(repeat(|| client.event(id)).await) });
     found.buffered(IN_FLIGHT_MAX).try_collect().await
 }
 

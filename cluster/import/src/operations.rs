@@ -9,6 +9,7 @@ use rowlock_client::key::request_key;
 use rowlock_client::operations::{Lease, Operation, OperationFilter, Runner};
 use rowlock_client::transport::requests::Attempt;
 use rowlock_client::{Client, Error};
+pub(crate) use rowlock_facts::import_operation::is_refusal;
 use rowlock_proto::shard::hash64;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{ErrorCode, RequestKey, Slot};
@@ -66,10 +67,7 @@ pub(crate) async fn with_journal(client: &Client, operation: &Operation) -> Resu
 pub(crate) async fn refuse(lease: &mut Lease, refusal: &Error) -> Result<(), Error> {
     let code = refusal.code().map_or(0, |code| u32::from(code.number()));
     let stored = serde_json::json!({"code": code, "detail": refusal.to_string(), "members": {}});
-    lease.refuse(stored.to_string().into_bytes(), refusal.code().unwrap_or(ErrorCode::Invalid)).await
-}
-
-/// True if the cluster has refused a command for good. Any other error calls for another try.
-pub(crate) fn is_refusal(error: &Error) -> bool {
-    error.code().is_some_and(|code| code.http_status() < 500)
+    lease
+        .refuse(stored.to_string().into_bytes(), refusal.code().unwrap_or(ErrorCode::Invalid))
+        .await
 }

@@ -119,8 +119,7 @@ pub async fn import(args: &ImportArgs, context: &Context) -> anyhow::Result<Repo
         Outcome::DryRun
     } else {
         let client = context.connect().await?;
-        let loaded =
-            load_venue(&client, &draft).await.context("save the venue")?;
+        let loaded = load_venue(&client, &draft).await.context("save the venue")?;
         match loaded {
             VenueLoaded::Created => Outcome::Created,
             VenueLoaded::Updated => Outcome::Updated,

@@ -20,7 +20,8 @@ async fn refund_that_an_earlier_release_left_interrupted_is_named_until_it_is_se
 
     // Staff have refunded one date of this purchase on purpose.
     let [single, _] = two_dates(&shop, &organiser, &anna).await;
-    shop.post(&format!("/bookings/{single}/refund"), &organiser, json!({"reason": "ill"}), 200).await;
+    shop.post(&format!("/bookings/{single}/refund"), &organiser, json!({"reason": "ill"}), 200)
+        .await;
     cluster.run("verify").exits(0);
 
     let [lead, part] = two_dates(&shop, &organiser, &anna).await;
@@ -46,7 +47,8 @@ async fn date_that_has_lost_a_change_of_its_run_is_named_until_it_is_applied_aga
     let added = shop.post(&format!("/events/{source}/dates"), &organiser, dates, 200).await;
 
     // Each of the two servers finds the dates in its own index.
-    let (path, deadline) = (format!("/events/{source}/dates/apply"), rowlock_testing::Deadline::default());
+    let (path, deadline) =
+        (format!("/events/{source}/dates/apply"), rowlock_testing::Deadline::default());
     let apply = async || {
         let body = json!({"parts": ["prices"]});
         while shop.post(&path, &organiser, body.clone(), 200).await["dates"][1].is_null() {
@@ -83,7 +85,8 @@ async fn date_whose_record_differs_from_its_season_is_named() {
     let (client, date) = (cluster.client().await, first.parse().unwrap());
     let mut record = client.date_seasons(date).await.unwrap().value.remove(0);
     record.is_closed = true;
-    let put = client.put_date_season(date, record, SeasonChannel::Unchanged, CLUSTER, request_key());
+    let put =
+        client.put_date_season(date, record, SeasonChannel::Unchanged, CLUSTER, request_key());
     put.await.unwrap();
 
     cluster.run("verify").exits(1).says(&format!("event {date} has other terms than season"));

@@ -285,23 +285,32 @@ async fn import_is_stored_and_the_next_one_finishes_it_if_it_was_interrupted() {
     let (ground, dir) = (Playground::start("--shards 1"), tempfile::tempdir().unwrap());
     let client = ground.client().await;
     let file = dir.path().join("season.csv");
-    std::fs::write(&file, "date,time,name,price\n2099-02-20,19:30,Gala,20\n").unwrap();
-    let import = || {
-        let halls = "--map-by-venue *=300 --time-zone UTC --publish --output json";
-        ground.run(&format!("event import {} {halls}", file.display())).exits(0).json()
-    };
+    let command = format!(
+        "event import {} --map-by-venue *=300 --time-zone UTC --publish --output json",
+        file.display()
+    );
+
+    // A hall without a name is refused, which must not keep the operation open.
+    std::fs::write(&file, "date,time,name,price\n2099-02-19,19:30,Ball,20\n").unwrap();
+    assert_eq!(ground.run(&command).exits(1).json()["venues_created"], 0);
+
+    std::fs::write(&file, "date,time,name,hall,price\n2099-02-20,19:30,Gala,Odeon,20\n").unwrap();
+    let import = || ground.run(&command).exits(0).json();
     let first = import();
     let counts = ["venues_created", "events_created", "published"].map(|name| &first[name]);
     assert_eq!(counts, [&json!(1); 3]);
 
     // An import of two operations has stored both, and created nothing.
-    let gala = client.events().await.unwrap().into_iter().find(|it| it.spec.name == "Gala").unwrap();
+    let gala =
+        client.events().await.unwrap().into_iter().find(|it| it.spec.name == "Gala").unwrap();
     let spec = EventSpec { description: "a".repeat(16_000), ..gala.spec };
     let ids = Vec::from_iter((1..=60).map(EventId));
-    let events = ids.iter().map(|&id| import_operation::NewEvent::new(id, request_key(), spec.clone()));
+    let events =
+        ids.iter().map(|&id| import_operation::NewEvent::new(id, request_key(), spec.clone()));
     let (subject, keys) = (import_subject(), [request_key(), request_key()]);
     let options = Options { publishes: true, is_table: true };
-    let goals = Goal::all_of(subject, options, (&[], events.enumerate().collect()), |at| keys[at], 0);
+    let goals =
+        Goal::all_of(subject, options, (&[], events.enumerate().collect()), |at| keys[at], 0);
     assert_eq!(goals.len(), 2);
     for (goal, key) in goals.iter().zip(keys) {
         let stored = serde_json::to_vec(goal).unwrap();

@@ -309,7 +309,8 @@ impl ApplyToDates {
 
         let next = EventId(self.dates[(position + 1) % self.dates.len()]);
         let mark = values::RunChange { begun_ms, source: EventId(self.event), next };
-        let (id, patch) = (EventId(self.dates[position]), Patch::default().set(LAST_RUN_CHANGE, mark));
+        let (id, patch) =
+            (EventId(self.dates[position]), Patch::default().set(LAST_RUN_CHANGE, mark));
         find::optional(run.app.set_attributes(id, patch, run.by, run.request.step_key()).await)?;
         Ok(())
     }

@@ -18,7 +18,9 @@ use rowlock_client::risk::RiskLimits;
 use rowlock_client::terms::{
     AccessCode, Capacity, Channel, Day, EventTerms, Promotion, TicketType,
 };
-use rowlock_client::types::{Event, EventId, EventPatch, EventSpec, EventState, RequestKey, UserId};
+use rowlock_client::types::{
+    Event, EventId, EventPatch, EventSpec, EventState, RequestKey, UserId,
+};
 use rowlock_client::waitlist::WaitlistRules;
 use rowlock_client::{Client, Error};
 use rowlock_facts::attributes::keys::event::{RUN, SEASONS};

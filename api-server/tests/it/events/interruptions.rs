@@ -464,7 +464,7 @@ async fn date_that_sells_a_seat_during_its_change_gets_its_price_back() {
 async fn refused_copy_leaves_no_draft() {
     let hall = Hall::with_dates(1).await;
     let (server, event) = (&hall.server, &hall.dates[0]);
-    server.set(event, "promotions/SPRING", json!({"percent": 10})).await;
+    http!(server, "organiser" POST "/events/{event}/promotions" {"code": "SPRING", "percent": 10} => 201);
 
     // Only a program can add two codes that differ in case alone.
     let id = event.parse().unwrap();
@@ -551,14 +551,16 @@ async fn person_with_two_purchases_gets_one_email_about_the_renamed_seats_of_a_h
     let server = &hall.server;
     for date in &hall.dates {
         let seats = server.seats(date).await;
-        let hold = http!(server, "alice" POST "/bookings" {"eventId": date, "seatIds": [seats[0]]} => 201);
+        let hold =
+            http!(server, "alice" POST "/bookings" {"eventId": date, "seatIds": [seats[0]]} => 201);
         http!(server, "alice" PUT "/bookings/{hold}/buyer" {"email": "alice@example.com"} => success);
         http!(server, "alice" POST "/bookings/{hold}/payment" {"paymentMethodId": "pm_card_visa", "amount": 80} => 200);
     }
     server.skip_feeds().await;
 
     let renames = [json!({"old": ["BALCONY", "A"], "new": ["BALCONY", "AA"]})];
-    hall.put_plan(json!({"seatList": seat_list(2).replace(",A,", ",AA,"), "renames": renames})).await;
+    hall.put_plan(json!({"seatList": seat_list(2).replace(",A,", ",AA,"), "renames": renames}))
+        .await;
     server.recover().await;
 
     let sent = emails_to(server, "alice@example.com");

@@ -84,7 +84,9 @@ impl Sold {
     }
 
     fn positions(&self, bookings: impl Iterator<Item = BookingId>) -> Vec<usize> {
-        bookings.map(|id| self.bookings.iter().position(|it| *it == id.to_string()).unwrap()).collect()
+        bookings
+            .map(|id| self.bookings.iter().position(|it| *it == id.to_string()).unwrap())
+            .collect()
     }
 
     async fn repair(&self) {

@@ -438,7 +438,11 @@ impl Goal {
     }
 
     /// Returns the coming dates that the operation may change, and does not know yet.
-    async fn further_dates(&self, state: &State, context: Context<'_>) -> Result<Vec<Event>, Error> {
+    async fn further_dates(
+        &self,
+        state: &State,
+        context: Context<'_>,
+    ) -> Result<Vec<Event>, Error> {
         let known = BTreeSet::from_iter(self.dates(state));
         let mut further = coming_dates(context.client, self.hall(), context.now_ms).await?;
         further.retain(|date| {

@@ -87,7 +87,9 @@ async fn compare(
         let (change, reached) =
             (name(matches!(divided.mark.kind, Kind::Exchange { .. })), divided.reached);
         lines.extend(divided.missed.iter().map(|missed| {
-            format!("booking {missed} has missed {change} of the remaining dates, which {reached} has")
+            format!(
+                "booking {missed} has missed {change} of the remaining dates, which {reached} has"
+            )
         }));
     }
 

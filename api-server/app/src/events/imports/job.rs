@@ -5,8 +5,8 @@ use api_base::time;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use rowlock_client::types::OrganisationId;
-pub(super) use rowlock_facts::import_operation::{EVENTS_MAX, Options};
 use rowlock_facts::import_operation::{self, Decision, Imported, NewEvent};
+pub(super) use rowlock_facts::import_operation::{EVENTS_MAX, Options};
 use rowlock_proto::{ErrorCode, EventId};
 use serde::{Deserialize, Serialize};
 
@@ -110,7 +110,7 @@ impl ImportEvents {
         let (client, now_ms) = (&run.app.inventory, time::now_ms());
         if results.is_empty() {
             match self.0.decision(client, now_ms).await? {
-                Decision::Made => self.0.put_halls(client, run.by).await?,
+                Decision::Made => drop(self.0.put_halls(client, run.by).await?),
                 Decision::Awaited => {
                     return Ok(Next::WaitUntil { due_ms: now_ms + DECISION_INTERVAL_MS });
                 }

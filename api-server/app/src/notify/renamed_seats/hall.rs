@@ -164,7 +164,10 @@ impl AnnounceRenamedSeats {
 
         if let Some(&date) = self.groups.iter().flat_map(|group| &group.dates).nth(found.date) {
             Box::pin(mailing.find_people(EventId(date), found)).await?;
-            return Ok(Next::Continue { done: count(cursor.done), total: count(found.people.len()) });
+            return Ok(Next::Continue {
+                done: count(cursor.done),
+                total: count(found.people.len()),
+            });
         }
 
         let rest = (cursor.after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);

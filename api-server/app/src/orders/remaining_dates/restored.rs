@@ -70,7 +70,8 @@ pub(super) async fn set_mark(
 /// Finishes the changes of a purchase that a restore has divided, as far as their marks prove the decision.
 pub(crate) async fn finish_divided(app: &App, purchase: &Purchase) -> Result<(), Error> {
     let ledger = &purchase.named().ledger;
-    let has_parts = ledger.refund_keys.iter().chain(&ledger.exchange_keys).any(|&it| is_part_key(it));
+    let has_parts =
+        ledger.refund_keys.iter().chain(&ledger.exchange_keys).any(|&it| is_part_key(it));
     if !has_parts {
         return Ok(());
     }

@@ -69,7 +69,9 @@ impl Copying<'_> {
             let ends_ms = self.shift().with_date(from.event.life.sale_ends_ms)?;
             Box::pin(season_rules::foresee_sale_end(app, id, ends_ms)).await?;
         }
-        if has_seasons && parts.contains(&Part::TicketTypes) && self.changes_terms(Part::TicketTypes)
+        if has_seasons
+            && parts.contains(&Part::TicketTypes)
+            && self.changes_terms(Part::TicketTypes)
         {
             Box::pin(season_rules::foresee_ticket_types(app, id, &from.ticket_types())).await?;
         }
@@ -126,7 +128,8 @@ impl Copying<'_> {
         for new in self.new_capacities()?.unwrap_or_default() {
             // The tickets of a smaller set of types count in this capacity too.
             let is_within = |old: &Capacity| {
-                old.day == new.day && old.ticket_types.iter().all(|it| new.ticket_types.contains(it))
+                old.day == new.day
+                    && old.ticket_types.iter().all(|it| new.ticket_types.contains(it))
             };
             let old = self.to.terms.capacities.iter().filter(|(old, _)| is_within(old));
             let used = old.map(|(_, used)| *used).max().unwrap_or(0);
