@@ -129,6 +129,29 @@ async fn p4_late_repeat_of_a_change_leaves_a_later_one() {
     assert_eq!(season.states().await, ["BARAA"; 3]);
 }
 
+#[tokio::test]
+async fn program_cannot_pay_a_renewal_whose_dates_differ() {
+    use rowlock_client::combined::OrderShare;
+
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (token, _) = offer_to_ann(&season, &[1]).await;
+    let (client, lead) = (&server.cluster, booking_of_token(&token).unwrap());
+
+    let mut shares = Vec::new();
+    for id in [lead].into_iter().chain(link_differing_dates(&season, lead).await) {
+        shares.push(OrderShare::new(id, client.booking_now(id).await.total));
+    }
+    let begun = client.begin_order(lead, &shares, CLUSTER, RequestKey(9)).await.unwrap().value;
+    let refused = client.join_parts(begun.as_lead().unwrap()).await.unwrap_err();
+
+    assert_eq!(refused.error.code(), Some(rowlock_proto::ErrorCode::BookingStateConflict));
+    for share in shares {
+        let state = client.booking_now(share.booking).await.state;
+        assert_eq!(state, rowlock_client::types::BookingState::Held);
+    }
+}
+
 /// Sends two commands of overlapping changes, as an earlier release could: one moves the lead from the first seat to the third, and the other links it
 /// to parts that still have the first. Returns the parts.
 async fn link_differing_dates(season: &Season<'_>, lead: BookingId) -> Vec<BookingId> {
@@ -180,13 +203,18 @@ async fn p11_desk_does_not_finish_a_prepared_payment_whose_dates_differ() {
     let (inventory, lead) = (&server.app.inventory, booking_of_token(&token).unwrap());
     let parts = link_differing_dates(&season, lead).await;
 
-    // A server crashes once all dates have joined its payment.
+    // A program that does not compare the dates crashes once all have joined its payment.
     let mut shares = Vec::new();
     for id in [lead].into_iter().chain(parts) {
         shares.push(OrderShare::new(id, inventory.order(id).await.unwrap().value.total));
     }
     let begun = inventory.begin_order(lead, &shares, CLUSTER, RequestKey(9)).await.unwrap().value;
-    inventory.join_parts(begun.as_lead().unwrap()).await.unwrap();
+    let attempt = begun.as_lead().unwrap().attempt;
+    for part in &shares[1..] {
+        let join = inventory.join_order(part.booking, lead, attempt, part.amount, CLUSTER, RequestKey(10));
+        join.await.unwrap();
+    }
+    inventory.prepare_order(lead, attempt, CLUSTER, RequestKey(11)).await.unwrap();
 
     http!(server, "organiser" POST "{path}/confirm-direct" with cash(100) => 409 "booking-state-conflict");
     http!(server, "organiser" POST "{path}/confirm-direct" with cash(100) => success);

@@ -229,6 +229,11 @@ pub(crate) async fn sell(
 
         let order = found.as_lead().cloned().ok_or(Error::Unknown)?;
         if order.prepared {
+            // An earlier release may have prepared a renewal without comparing its dates. Joining again does only that.
+            let is_renewal = found.ledger.season.as_ref().is_some_and(|record| record.renewal);
+            if is_renewal && order.payment.is_none() {
+                Box::pin(join(app, &order, parts)).await?;
+            }
             break order;
         }
         abort_unless(app, &order, check_unchanged(lead, &found)).await?;
