@@ -44,9 +44,22 @@ pub(crate) trait Goal: Serialize + DeserializeOwned + Send + Sync + 'static {
         true
     }
 
+    /// False if no repeat of a request asks for the outcome, which must be `()`. It is not stored then, so that thousands
+    /// of such operations don't displace the outcomes of others.
+    fn answers_repeats(&self) -> bool {
+        true
+    }
+
     /// Returns the outcome if a stored state shows that only emails and the like are left. The caller then gets a
-    /// success even if those have to wait.
+    /// success even if those have to wait. If they fail, the operation frees its subject, so they must be right after a
+    /// later change too.
     fn early_outcome(&self, _state: &Self::State) -> Option<Self::Outcome> {
+        None
+    }
+
+    /// Returns the error code of the first part that was left out. The desk then asks staff to check the operation, since
+    /// its caller may have gone.
+    fn skipped(_outcome: &Self::Outcome) -> Option<String> {
         None
     }
 
@@ -168,6 +181,8 @@ pub(super) trait Steps: Send + Sync {
     fn step<'a>(&'a self, state: Vec<u8>, run: &'a Run) -> BoxFuture<'a, Result<Stepped, Problem>>;
 
     fn outcome_at(&self, state: &[u8]) -> Option<Vec<u8>>;
+
+    fn skipped_in(&self, outcome: &[u8]) -> Option<String>;
 }
 
 impl<G: Goal> Steps for G {
@@ -177,12 +192,17 @@ impl<G: Goal> Steps for G {
             let next = match self.advance(&mut state, run).await? {
                 Next::Continue { done, total } => Next::Continue { done, total },
                 Next::WaitUntil { due_ms } => Next::WaitUntil { due_ms },
+                Next::Finished(_) if !self.answers_repeats() => Next::Finished(Vec::new()),
                 Next::Finished(outcome) => Next::Finished(encode(&outcome)),
                 Next::Refused(problem) => Next::Refused(problem),
             };
             Ok((next, encode(&state)))
         };
         step.boxed()
+    }
+
+    fn skipped_in(&self, outcome: &[u8]) -> Option<String> {
+        G::skipped(&decode(outcome).ok()?)
     }
 
     fn outcome_at(&self, state: &[u8]) -> Option<Vec<u8>> {
@@ -199,7 +219,9 @@ pub(super) fn encode(value: &impl Serialize) -> Vec<u8> {
     serde_json::to_vec(value).expect("the maps of an operation have texts or numbers as keys")
 }
 
+/// Reads nothing as `()`, which is the outcome of an operation that has stored none.
 pub(super) fn decode<T: DeserializeOwned>(stored: &[u8]) -> Result<T, Problem> {
+    let stored: &[u8] = if stored.is_empty() { b"null" } else { stored };
     serde_json::from_slice(stored).map_err(|error| {
         // The error's text may quote personal data.
         let (name, column) = (std::any::type_name::<T>(), error.column());

@@ -8,7 +8,7 @@
 //!
 //! Invariants:
 //! 1. An open operation is never deleted or replaced, and its goal never changes.
-//! 2. A subject has at most one open operation that is exclusive.
+//! 2. A subject has at most one open operation that is exclusive. One that has freed its subject never gets it back.
 //! 3. Each write names the token of the one before, so all runners together write one sequence of states.
 //!
 //! The code handles these failures:
@@ -17,6 +17,7 @@
 //! - A command arrives twice: the operation has its nonce or its token already, and nothing changes (P4).
 //! - Nobody runs operations: new ones are refused at a limit, before they have changed anything.
 //! - Finished operations accumulate: the oldest are deleted early.
+//! - One request causes thousands of operations: they end without an outcome, and displace only each other.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -35,8 +36,10 @@ use crate::request::require;
 
 /// Size of the open operations above which a new one is refused. Each replica has all of them in memory.
 const OPEN_BYTES_MAX: u64 = 32 << 20;
-/// Size of the finished operations above which the oldest are deleted.
+/// Size of the finished operations with an outcome above which the oldest are deleted.
 const FINISHED_BYTES_MAX: u64 = 8 << 20;
+/// The same for those without an outcome. They answer no repeat, and stay only for the servers that wait for their end.
+const WITHOUT_OUTCOME_BYTES_MAX: u64 = 1 << 20;
 /// Time for which a finished operation answers the repeats of its request.
 const KEPT_MS: u64 = 30 * 24 * 60 * 60 * 1_000;
 /// Size of an operation without its goal and its state.
@@ -50,10 +53,23 @@ pub(crate) struct Operations {
     finished: BTreeMap<OperationId, Operation>,
     /// The open operations that are exclusive, by their subjects.
     exclusive: BTreeMap<(Slot, u128), OperationId>,
-    /// The finished operations by the time of their end.
-    by_age: BTreeSet<(u64, OperationId)>,
     open_bytes: u64,
-    finished_bytes: u64,
+    /// Each finished operation is in one of these.
+    with_outcome: Ages,
+    without_outcome: Ages,
+}
+
+/// Finished operations by the time of their end, and their size.
+#[derive(Clone, Debug, Default)]
+struct Ages {
+    oldest_first: BTreeSet<(u64, OperationId)>,
+    bytes: u64,
+}
+
+/// A refusal is an outcome only for a caller. The cluster's own work just tries again, perhaps thousands of times.
+fn has_outcome(finished: &Operation) -> bool {
+    let is_own_refusal = finished.standing.is_refused && finished.by == SYSTEM;
+    !finished.standing.state.is_empty() && !is_own_refusal
 }
 
 fn size(operation: &Operation) -> u64 {
@@ -111,10 +127,11 @@ impl Operations {
 
         let mut operation = self.remove(id).expect("the operation is open");
         operation.standing.clone_from(standing);
+        operation.is_exclusive &= !standing.frees_subject;
         if standing.is_finished {
             operation.goal = Vec::new();
             operation.finished_ms = outbox.clock.now_ms;
-            self.delete_old(outbox, size(&operation));
+            self.delete_old(outbox, &operation);
         }
 
         self.insert(operation);
@@ -122,12 +139,19 @@ impl Operations {
         Ok(())
     }
 
-    /// Deletes some finished operations for their age, and as many as it takes to make room for `bytes`.
-    fn delete_old(&mut self, outbox: &mut Outbox, bytes: u64) {
+    fn ages_of(&mut self, finished: &Operation) -> &mut Ages {
+        if has_outcome(finished) { &mut self.with_outcome } else { &mut self.without_outcome }
+    }
+
+    /// Deletes some finished operations like `new` for their age, and as many as it takes to make room for it.
+    fn delete_old(&mut self, outbox: &mut Outbox, new: &Operation) {
+        let bytes_max =
+            if has_outcome(new) { FINISHED_BYTES_MAX } else { WITHOUT_OUTCOME_BYTES_MAX };
+
         let mut deleted = 0;
-        while let Some(&(finished_ms, id)) = self.by_age.first() {
+        while let Some(&(finished_ms, id)) = self.ages_of(new).oldest_first.first() {
             let is_expired = finished_ms.saturating_add(KEPT_MS) < outbox.clock.now_ms;
-            let is_full = self.finished_bytes + bytes > FINISHED_BYTES_MAX;
+            let is_full = self.ages_of(new).bytes + size(new) > bytes_max;
             if !(is_full || (is_expired && deleted < DELETED_MAX)) {
                 return;
             }
@@ -149,8 +173,9 @@ impl Operations {
             self.open_bytes += size(&operation);
             self.open.insert(id, operation);
         } else {
-            self.by_age.insert((operation.finished_ms, id));
-            self.finished_bytes += size(&operation);
+            let ages = self.ages_of(&operation);
+            ages.oldest_first.insert((operation.finished_ms, id));
+            ages.bytes += size(&operation);
             self.finished.insert(id, operation);
         }
     }
@@ -165,8 +190,9 @@ impl Operations {
         }
 
         let finished = self.finished.remove(&id)?;
-        self.by_age.remove(&(finished.finished_ms, id));
-        self.finished_bytes -= size(&finished);
+        let ages = self.ages_of(&finished);
+        ages.oldest_first.remove(&(finished.finished_ms, id));
+        ages.bytes -= size(&finished);
         Some(finished)
     }
 
@@ -190,12 +216,18 @@ impl Operations {
         limit: usize,
     ) -> OperationList {
         let range = (after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
+        let has_failed = |operation: &Operation| {
+            operation.finished_ms >= filter.failed_since_ms
+                && !operation.standing.failure.is_empty()
+        };
         let is_selected = |operation: &&Operation| {
             filter.subject.is_none_or(|subject| subject == operation.subject)
                 && filter.organisation.is_none_or(|id| Some(id) == operation.organisation)
+                && (operation.is_open() || filter.with_finished || has_failed(operation))
         };
 
-        let tables = [Some(&self.open), filter.with_finished.then_some(&self.finished)];
+        let needs_finished = filter.with_finished || filter.failed_since_ms != 0;
+        let tables = [Some(&self.open), needs_finished.then_some(&self.finished)];
         let mut found: Vec<&Operation> = Vec::new();
         for table in tables.into_iter().flatten() {
             let all = table.range(range).map(|(_, operation)| operation);

@@ -13,6 +13,7 @@ use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
+use rowlock_client::CLUSTER;
 use rowlock_client::types::OrganisationId;
 use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
@@ -121,7 +122,9 @@ impl ExtendRenewals {
             is_one_of_many: true,
         };
         let key = Request::of_season(&season.id, format!("extension until {until_ms}")).key();
-        operations::perform(&run.app.without_record(), Origin { key, by: run.by }, goal).await
+
+        // The answer lists the refusals. As the cluster's own work, they displace no outcomes in the table of operations.
+        operations::perform(&run.app.without_record(), Origin { key, by: CLUSTER }, goal).await
     }
 
     /// Also returns the start of the next page.

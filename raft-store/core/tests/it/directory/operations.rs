@@ -68,6 +68,46 @@ fn operation_needs_version_5_and_the_clusters_own_principal() {
 }
 
 #[test]
+fn operation_that_has_freed_its_subject_stays_open_and_never_gets_it_back() {
+    let (mut world, first, second) = (World::new(), operation(1, 1), operation(1, 2));
+    begin(&mut world, &first).unwrap();
+
+    save(&mut world, &first, 1, Standing { frees_subject: true, ..open(2) }).unwrap();
+    save(&mut world, &first, 2, open(3)).unwrap();
+    assert!(stored(&world, &first).unwrap().is_open());
+    assert_eq!(begin(&mut world, &second), Ok(()));
+
+    save(&mut world, &first, 3, finished(4)).unwrap();
+    assert_eq!(begin(&mut world, &operation(1, 3)), FENCED);
+}
+
+#[test]
+fn operations_without_an_outcome_displace_only_each_other() {
+    let (mut world, answered) = (World::new(), operation(0, 1));
+    begin(&mut world, &answered).unwrap();
+    save(&mut world, &answered, 1, finished(2)).unwrap();
+
+    for subject in 1..=20_000 {
+        let one_of_many = operation(subject, 1);
+        begin(&mut world, &one_of_many).unwrap();
+        save(&mut world, &one_of_many, 1, Standing { is_finished: true, ..open(2) }).unwrap();
+        assert!(stored(&world, &one_of_many).is_some(), "a server may wait for its end");
+    }
+
+    assert_eq!(stored(&world, &answered).unwrap().standing.state, b"outcome");
+    let kept = (1..=20_000).filter(|&subject| stored(&world, &operation(subject, 1)).is_some());
+    assert_eq!(kept.count(), 2_048, "1 MiB, at 512 bytes each");
+
+    for subject in 1..=100 {
+        let retried = Operation { by: SYSTEM, ..operation(subject, 2) };
+        let refused = Standing { is_refused: true, state: vec![0; STATE_BYTES_MAX], ..finished(2) };
+        begin(&mut world, &retried).unwrap();
+        save(&mut world, &retried, 1, refused).unwrap();
+    }
+    assert!(stored(&world, &answered).is_some());
+}
+
+#[test]
 fn subject_has_one_exclusive_operation_at_a_time() {
     let (mut world, first) = (World::new(), operation(1, 1));
     begin(&mut world, &first).unwrap();
