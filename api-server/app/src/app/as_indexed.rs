@@ -1,9 +1,7 @@
 //! Takes the places that can't be sold out of an event, before it enters the search index.
 
-use rowlock_client::types::{Event, EventId};
+use rowlock_client::types::Event;
 use rowlock_client::{Client, Error};
-use rowlock_facts::attributes::AttributesOf;
-use rowlock_facts::attributes::keys::event::ANNOUNCED_MAP;
 
 use crate::app::App;
 use crate::app::sellable;
@@ -15,7 +13,6 @@ pub(crate) async fn as_indexed(
     app: &App,
     client: &Client,
     mut event: Event,
-    attributes: &AttributesOf<EventId>,
 ) -> Result<Event, Error> {
     if event.life.archived_ms != 0 {
         return Ok(event);
@@ -30,9 +27,8 @@ pub(crate) async fn as_indexed(
         }
     }
 
-    // The cluster counts removed seats as blocked. Reading them loads a cold event into a node's memory, so only events
-    // whose plan has changed are asked.
-    if event.counts.blocked > 0 && attributes.has(ANNOUNCED_MAP) {
+    // The cluster counts removed seats as blocked.
+    if event.counts.blocked > 0 {
         // If seats were blocked or unblocked since the event was read, the feed has the event read again.
         let removed = Box::pin(client.removed_seats(event.id)).await?.len();
         let removed = u32::try_from(removed).unwrap_or(u32::MAX).min(event.counts.blocked);

@@ -52,15 +52,12 @@ pub(super) async fn move_date(
     change: impl Future<Output = Result<(), Problem>>,
 ) -> Result<(), Problem> {
     let app = &step.app;
-    let run: Option<EventId> = app.fresh_attributes(event.id).await?.get(RUN)?;
-    let old = RunTime { step, run: run.unwrap_or(event.id), date_ms: event.spec.date_ms };
+    let run = app.fresh_attributes(event.id).await?.get(RUN)?.unwrap_or(event.id);
+    let old = RunTime { step, run, date_ms: event.spec.date_ms };
     let left = app.fresh_attributes(old.holder()).await?;
 
     let moving = async {
-        if run.is_none() {
-            return change.await;
-        }
-
+        // An event outside any run shows its claim too, since it may join one before it has moved.
         show_claim(step, event.id, Some(date_ms)).await?;
         let changed = change.await;
         if changed.as_ref().is_err_and(|problem| !problem.status().is_server_error()) {

@@ -3,6 +3,11 @@
 use std::sync::atomic::Ordering;
 
 use api_base::time;
+use rowlock_client::key::request_key;
+use rowlock_client::types::{ErrorCode, EventId, EventPatch};
+use rowlock_client::{CLUSTER, Error};
+use rowlock_facts::attributes::keys::event::RUN_CLAIMED_TIME;
+use rowlock_facts::attributes::{self, Patch};
 use serde_json::{Value, json};
 
 use crate::harness::{Reply, Server, changed, event_body, until};
@@ -53,16 +58,40 @@ async fn date_moved_onto_another_of_its_run_is_refused() {
     check!(move_to(&server, &first, FREE).await => 200);
 }
 
+async fn move_by_program(server: &Server, event: &str, date: &str) -> Result<(), Error> {
+    let patch = EventPatch { date_ms: time::parse(date), ..EventPatch::default() };
+    let id = event.parse().unwrap();
+    server.cluster.update_event(id, patch, CLUSTER, request_key()).await.map(drop)
+}
+
+#[tokio::test]
+async fn program_cannot_move_a_date_onto_another_of_its_run() {
+    let server = Server::new();
+    let [first, second, _] = run(&server).await;
+
+    // The second date takes a time that the first has once claimed.
+    for (event, date) in [(&first, FREE), (&first, FIRST), (&second, FREE)] {
+        check!(move_to(&server, event, date).await => 200);
+    }
+
+    for date in [THIRD, FREE] {
+        let refused = move_by_program(&server, &first, date).await.unwrap_err();
+        assert_eq!(refused.code(), Some(ErrorCode::EventStateConflict));
+        assert_eq!(events_at(&server, date).await, 1);
+    }
+}
+
 #[tokio::test]
 async fn dates_stored_without_claims_keep_their_time_and_can_be_edited() {
     let server = Server::new();
     let [first, second, third] = run(&server).await;
     for event in [&second, &third] {
-        let patch =
-            rowlock_client::types::EventPatch { date_ms: time::parse(FREE), ..Default::default() };
-        let (user, key) =
-            (rowlock_client::subject::user_id("organiser"), rowlock_client::key::request_key());
-        server.cluster.update_event(event.parse().unwrap(), patch, user, key).await.unwrap();
+        // Before cluster version 5, a program needed no claim.
+        let id: EventId = event.parse().unwrap();
+        let unchecked = Patch::default().set_or_remove(RUN_CLAIMED_TIME, time::parse(FREE));
+        attributes::write(&server.cluster, id, unchecked, CLUSTER, request_key()).await.unwrap();
+
+        move_by_program(&server, event, FREE).await.unwrap();
         http!(server, "organiser" PATCH "/events/{event}" {"date": FREE, "name": "Gala"} => 200);
     }
     check!(move_to(&server, &first, FREE).await => 409);

@@ -99,6 +99,20 @@ async fn list_of_sections_has_only_the_prices_of_seats_that_are_left_in_each() {
 }
 
 #[tokio::test]
+async fn seat_that_a_program_has_removed_is_not_counted() {
+    use rowlock_client::CLUSTER;
+    use rowlock_client::key::request_key;
+
+    let (server, event) = Server::with_event().await;
+    let id = event.parse().unwrap();
+    let map = server.cluster.event(id).await.unwrap().value.spec.map;
+    server.cluster.replace_map(id, map, map, &[0], CLUSTER, request_key()).await.unwrap();
+
+    let stored = server.cluster.event(id).await.unwrap().value;
+    server.until("/events/search", |_| server.app.index.places_of(&stored).total == 4).await;
+}
+
+#[tokio::test]
 async fn blocked_seats_are_no_sign_of_demand() {
     let (server, event, seats) = Server::with_seats().await;
     http!(server, "organiser" POST "/events/{event}/block-seats" {"seatIds": seats[..4], "reason": "closed"} => 204);
