@@ -165,7 +165,11 @@ fn refund_blocks(
     let heading = Block::Heading(t!("Your refund").to_owned());
     if dates.iter().any(|date| date.is_amount_open) {
         let text = format!("{validity} {}", open_amount_sentence());
-        return vec![heading, Block::Text(text), Block::List(events.iter().map(date_line).collect())];
+        return vec![
+            heading,
+            Block::Text(text),
+            Block::List(events.iter().map(date_line).collect()),
+        ];
     }
 
     let mut sentences = vec![validity.to_owned()];

@@ -73,6 +73,12 @@ pub(super) fn drive<'a>(
         let (id, kind) = (operation.id, &operation.kind);
         tracing::info!(operation = %id, kind, code, "a step of an operation failed");
 
+        // The emails of a complete change may wait for long, which must not hold up the subject's next change.
+        let state = &operation.standing.state;
+        if steps_of(operation).is_ok_and(|steps| steps.outcome_at(state).is_some()) {
+            lease.free_subject();
+        }
+
         // If this write fails too, the lease ends by itself.
         lease.fail(code).await.ok();
         Left::Failed(problem)
@@ -100,11 +106,12 @@ async fn take_steps(app: &App, lease: &mut Lease, is_resumed: bool) -> Result<Le
             Next::Continue { done, total } => (lease.save(state, done, total).await, None),
             Next::WaitUntil { due_ms } => (lease.pause(state, due_ms).await, Some(Left::Open)),
             Next::Finished(outcome) => {
-                (lease.finish(outcome.clone()).await, Some(Left::Finished(outcome)))
+                let skipped = steps.skipped_in(&outcome);
+                (lease.finish_with(outcome.clone(), skipped).await, Some(Left::Finished(outcome)))
             }
             Next::Refused(problem) => {
                 let stored = encode(&StoredRefusal::from(&problem));
-                (lease.refuse(stored).await, Some(Left::Refused(problem)))
+                (lease.refuse(stored, problem.code()).await, Some(Left::Refused(problem)))
             }
         };
 

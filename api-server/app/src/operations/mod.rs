@@ -12,12 +12,14 @@
 //! - The server dies, or a shard does not answer: the operation stays stored, and `background` takes it up again.
 //! - The request is repeated, at any server: it waits for the same operation, or gets its outcome.
 //! - Another operation has the subject: the request finishes that one or waits for it, and then begins its own.
+//! - Only the emails are left, and can't be queued: the operation frees its subject, and stays open until they are.
 //! - A runner is paused, and another takes over: only the later one can record a step, and so decide.
 //! - A step keeps failing: the operation becomes overdue, and `doctor`, the metrics and the desk show the reason.
 
 mod background;
 mod drive;
 mod goal;
+pub(crate) mod parts;
 mod short;
 
 use std::time::Duration;
@@ -94,23 +96,31 @@ pub(crate) async fn earlier<G: Goal>(
 /// Finishes the operation that has a subject to itself. Returns true if there was one, so that earlier readings are stale.
 pub(crate) fn settle(app: &App, subject: Subject) -> BoxFuture<'_, Result<bool, Problem>> {
     let settling = async move {
-        if !is_available(app, subject.slot).await? {
-            return Ok(false);
-        }
-
-        let filter = OperationFilter { subject: Some(subject.id), ..OperationFilter::default() };
-        let shard = app.inventory.shard_of(subject.slot);
-        let open = app.inventory.operations(shard, &filter).await?;
+        let open = open_for(app, subject).await?;
         let Some(other) = open.iter().find(|operation| operation.is_exclusive) else {
             return Ok(false);
         };
 
         match until_left(app, other.id).await? {
             Left::Finished(_) | Left::Refused(_) => Ok(true),
-            Left::Open | Left::Failed(_) => Err(busy()),
+            Left::Open | Left::Failed(_) => {
+                let now = app.inventory.operation(other.id).await?.value;
+                let has_subject = now.is_some_and(|now| now.is_open() && now.is_exclusive);
+                if has_subject { Err(busy()) } else { Ok(true) }
+            }
         }
     };
     settling.boxed()
+}
+
+/// Returns the open operations of a subject, without their goals and states.
+pub(crate) async fn open_for(app: &App, subject: Subject) -> Result<Vec<Operation>, Error> {
+    if !is_available(app, subject.slot).await? {
+        return Ok(Vec::new());
+    }
+
+    let filter = OperationFilter { subject: Some(subject.id), ..OperationFilter::default() };
+    app.inventory.operations(app.inventory.shard_of(subject.slot), &filter).await
 }
 
 /// True if the shard of this slot has finalised the version that brought operations.
@@ -118,7 +128,7 @@ pub(crate) async fn is_available(app: &App, slot: Slot) -> Result<bool, Error> {
     shard_has_operations(app, app.inventory.shard_of(slot)).await
 }
 
-async fn shard_has_operations(app: &App, shard: ShardId) -> Result<bool, Error> {
+pub(crate) async fn shard_has_operations(app: &App, shard: ShardId) -> Result<bool, Error> {
     if app.operation_runner.is_known_available(shard) {
         return Ok(true);
     }
@@ -196,12 +206,14 @@ fn start_draft(
 }
 
 fn require_unstored(waits_for_upgrade: bool) -> Result<(), Problem> {
-    if !waits_for_upgrade {
-        return Ok(());
-    }
+    if waits_for_upgrade { Err(not_finalised()) } else { Ok(()) }
+}
+
+/// Returns the refusal of a change that needs cluster version 5.
+pub(crate) fn not_finalised() -> Problem {
     let detail =
         "this change needs cluster version 5: an operator has to run `rowctl upgrade finalize`";
-    Err(Problem::new(ErrorCode::UpgradeNotFinalized, detail))
+    Problem::new(ErrorCode::UpgradeNotFinalized, detail)
 }
 
 /// Stores an operation once its subject is free. Returns `None` if another attempt of its request has done so.

@@ -1,6 +1,6 @@
-//! A change of a few commands, and its emails. It is an operation of two steps, which waits for no other.
+//! A change of a few commands, and its emails. It is an operation of two steps.
 //!
-//! Until the upgrade is finalised, both steps run within the request.
+//! By default it waits for no other, and both steps run within the request until the upgrade is finalised.
 
 use api_base::problem::Problem;
 use futures_util::FutureExt as _;
@@ -17,6 +17,10 @@ pub(crate) trait ShortChange: Serialize + DeserializeOwned + Send + Sync + 'stat
     const NAME: &'static str;
     /// False if there is nothing to [`announce`](Self::announce), which saves a step.
     const ANNOUNCES: bool = true;
+    /// The operation's [`Goal::is_exclusive`].
+    const IS_EXCLUSIVE: bool = false;
+    /// The operation's [`Goal::waits_for_upgrade`].
+    const NEEDS_UPGRADE: bool = false;
 
     /// Returns the operation's [`Goal::subject`].
     fn record(&self) -> Subject;
@@ -63,7 +67,7 @@ impl<C: ShortChange> Goal for C {
     }
 
     fn is_exclusive(&self) -> bool {
-        false
+        C::IS_EXCLUSIVE
     }
 
     fn fingerprint(&self) -> u64 {
@@ -71,7 +75,7 @@ impl<C: ShortChange> Goal for C {
     }
 
     fn waits_for_upgrade(&self) -> bool {
-        false
+        C::NEEDS_UPGRADE
     }
 
     fn early_outcome(&self, phase: &Phase) -> Option<()> {

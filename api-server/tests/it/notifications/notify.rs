@@ -361,7 +361,9 @@ async fn ticket_emails_use_all_connections_of_the_mailer() {
 
 #[tokio::test]
 async fn abandoned_change_of_a_profile_does_not_undo_a_later_one() {
-    for later in [json!({"firstName": "Anne", "phone": "+46701234569"}), json!({"firstName": "Anne"})] {
+    for later in
+        [json!({"firstName": "Anne", "phone": "+46701234569"}), json!({"firstName": "Anne"})]
+    {
         let server = &Server::new();
         let ann = user(server, "ann", true).await;
         server.stop_after(1);
@@ -373,7 +375,8 @@ async fn abandoned_change_of_a_profile_does_not_undo_a_later_one() {
         Box::pin(server.recover()).await;
 
         let phone = later["phone"].as_str().unwrap_or("+46701234568");
-        let me = http!(server, bearer(ann) GET "/users/me" => .firstName == "Anne", .phone == phone);
+        let me =
+            http!(server, bearer(ann) GET "/users/me" => .firstName == "Anne", .phone == phone);
         let account = server.cluster.account(subject::user_id(me.text_at("/id"))).await.unwrap();
         assert!(!account.value.texts, "the new number is not verified");
     }

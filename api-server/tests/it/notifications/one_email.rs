@@ -305,7 +305,8 @@ async fn cancelled_date_names_no_amount_while_the_chargeback_of_other_dates_is_n
 }
 
 fn set_unreadable(server: &Server, booking: Option<&str>) {
-    *server.cluster.faults.unreadable_booking.lock().unwrap() = booking.map(|id| id.parse().unwrap());
+    *server.cluster.faults.unreadable_booking.lock().unwrap() =
+        booking.map(|id| id.parse().unwrap());
 }
 
 #[tokio::test]
@@ -336,12 +337,16 @@ async fn cancelled_date_names_no_wrong_amount_wherever_the_record_of_a_chargebac
             {"reference": "case", "amount": 60, "reason": "fraud"});
 
         let other = &server.sibling();
-        let first = http!(other, "organiser" GET ("/bookings/{}", alice.booking(0)));
+        let first = other.cluster.booking_now(alice.booking(0).parse().unwrap()).await;
+        let has_begun = first.extras.money.is_some_and(|money| !money.chargebacks.is_empty());
         season.on(other).cancel(2).await;
 
         let text = email(other, ALICE, "Cancelled").await.text(TEXT);
         let is_right = text.contains("You get $40.00 back") || !text.contains("You get $");
-        assert!(is_right || first.texts("/chargebacks/*/reference").is_empty(), "{commands}: {text}");
+        assert!(
+            is_right || !has_begun,
+            "{commands}: {text}"
+        );
         if !server.was_interrupted() {
             break;
         }
@@ -394,7 +399,7 @@ async fn chargeback_whose_other_date_is_unreadable_holds_up_no_other_buyers_tick
     Box::pin(api_app::notify::send_queued(&server.app, Duration::from_secs(3_600))).await;
     let sent = emails_to(server, ALICE);
     assert_eq!(sent.len(), 1);
-    check!(sent[0] => has "Subject: Your tickets are no longer valid");
+    check!(&sent[0] => has "Subject: Your tickets are no longer valid");
 }
 
 #[tokio::test]
@@ -434,7 +439,8 @@ async fn exchange_for_fewer_seats_on_one_of_several_dates_is_one_email() {
     let server = &Server::new();
     server.add_user("alice").await;
     let events = dates(server, &server.venue().await, 2).await;
-    let (first, second) = (server.book(&events[0], "alice").await, server.book(&events[1], "alice").await);
+    let (first, second) =
+        (server.book(&events[0], "alice").await, server.book(&events[1], "alice").await);
     http!(server, "alice" POST "/bookings/{first}/payment"
         {"paymentMethodId": "pm_card_visa", "amount": 320, "withBookingIds": [second.id()]} => 200);
     let seats = server.seats(&events[1]).await;

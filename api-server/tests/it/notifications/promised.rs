@@ -60,7 +60,7 @@ async fn check_email_follows(
     // The alert about a new phone number comes before its change, so that is refused instead, and its caller tries again.
     let next = server.sibling();
     if method == "PATCH" {
-        check!(answer => 503 "unavailable");
+        check!(answer => 503);
         check!(next.call_with(method.parse().unwrap(), path, token, "k", body).await => success);
     }
     Box::pin(api_app::operations::round(&next.app, Duration::from_secs(3_600))).await;

@@ -117,7 +117,8 @@ async fn verdict_on_a_payment_that_came_too_late_is_refused() {
     let held = http!(server, "alice" POST "/bookings" with cart => 201);
     let (cluster, id) = (&server.cluster, held.id().parse().unwrap());
     cluster.note_risk(id, Vec::new(), true, CLUSTER).await.unwrap();
-    let attempt = cluster.begin_payment(id, 8_000, CLUSTER, request_key()).await.unwrap().value.attempt;
+    let attempt =
+        cluster.begin_payment(id, 8_000, CLUSTER, request_key()).await.unwrap().value.attempt;
     cluster.attach_intent(id, attempt, "pi_1", CLUSTER, request_key()).await.unwrap();
     cluster.fail_payment(id, attempt, "silent", CLUSTER, request_key()).await.unwrap();
     cluster.advance(3_600_000);

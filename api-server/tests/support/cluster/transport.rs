@@ -39,8 +39,6 @@ pub(crate) struct Faults {
     pub(crate) rules_read: AtomicU64,
     /// Number of reads of a booking, an event or attributes.
     pub(crate) orders_read: AtomicU64,
-    /// Number of reads of the first page of an event's bookings.
-    pub(crate) scans_begun: AtomicU64,
     /// Number of kept seats that the answers about events' terms have listed.
     pub(crate) kept_seats_read: AtomicUsize,
     /// The kind of each query and command since [`Self::record_calls`], and true if it is a stale query.
@@ -92,7 +90,6 @@ impl Default for Faults {
             listed: AtomicU64::new(0),
             rules_read: AtomicU64::new(0),
             orders_read: AtomicU64::new(0),
-            scans_begun: AtomicU64::new(0),
             kept_seats_read: AtomicUsize::new(0),
             recorded: Mutex::new(None),
             panics: AtomicU64::new(0),
@@ -178,7 +175,6 @@ impl Faults {
                 Some(Query::GetOrganisation(_)) => self.organisations_down.load(Ordering::SeqCst),
                 Some(Query::GetSeatMap(_)) => self.maps_down.load(Ordering::SeqCst),
                 Some(Query::ListBookings(list)) => {
-                    self.scans_begun.fetch_add(u64::from(list.after_seq == 0), Ordering::SeqCst);
                     list.after_seq >= self.readable.load(Ordering::SeqCst)
                 }
                 _ => false,

@@ -237,7 +237,10 @@ enum ProviderObject {
     Intent(String),
     Dispute(String),
     /// The refunds of an intent, and the id of one that is said to have failed.
-    Refunds { intent: String, failed: Option<String> },
+    Refunds {
+        intent: String,
+        failed: Option<String>,
+    },
 }
 
 impl ProviderObject {
