@@ -117,8 +117,12 @@ impl Client {
         after_seq: u32,
         limit: u32,
     ) -> Result<Answered<Page<Booking>>, Error> {
-        let kind =
-            Query::ListBookings(v1::ListBookings { event: event.into_wire(), after_seq, limit, season_holds: None });
+        let kind = Query::ListBookings(v1::ListBookings {
+            event: event.into_wire(),
+            after_seq,
+            limit,
+            season_holds: None,
+        });
         self.read(event.slot(), kind, case!(Found::Bookings(list) => (list.bookings, list.more)))
             .await
     }

@@ -187,7 +187,8 @@ impl Client {
 
         let (seen, new) = (seen.map(IntoWire::into_wire), new.map(IntoWire::into_wire));
         let put = v1::PutSeason { season: name.into_wire(), seen, new };
-        self.write(holder.slot(), principal, key, record_command(Record::PutSeason(put)), done).await
+        self.write(holder.slot(), principal, key, record_command(Record::PutSeason(put)), done)
+            .await
     }
 
     /// Returns a season's record. A season from before cluster version 5 has none until it is migrated.

@@ -220,7 +220,7 @@ async fn offer_and_erase(
     let found = Vec::from_iter(found.into_iter().map(|it| (it.order.id, it.subscription)));
     expect("a subscriber's leads", found, vec![(lead, Some(offered.clone()))])?;
 
-    runner.send(|key| client.set_buyer(lead, None, hold.user, key)).await?;
+    runner.send(|_| client.set_buyer(lead, None, hold.user)).await?;
     let declined = Subscription { is_declined: true, ..offered.clone() };
     let decline = |seen: Subscription| {
         let new = declined.clone();

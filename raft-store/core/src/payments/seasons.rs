@@ -118,7 +118,8 @@ impl Context<'_> {
         // A renewal that brings no subscription comes from a server that has not seen version 5 yet. That server has
         // stored the terms in attributes, which an empty record would hide.
         let has_known_terms = subscription.is_some() || !date.renewal;
-        if date.lead.is_none() && has_known_terms && self.outbox.rules().new_lead_has_subscription() {
+        if date.lead.is_none() && has_known_terms && self.outbox.rules().new_lead_has_subscription()
+        {
             self.store_subscription(seq, subscription.cloned().unwrap_or_default());
         }
         self.booking_answer(id)

@@ -93,7 +93,8 @@ impl Context<'_> {
             areas.iter().map(|line| (line.area, line.count)).collect();
         let (seats, areas) = if let CommandKind::HoldForSeason { hold, .. }
         | CommandKind::HoldForSeasonWith { hold, .. }
-        | CommandKind::Season(SeasonCommand::Hold { hold, .. }) = &command.kind
+        | CommandKind::Season(SeasonCommand::Hold { hold, .. }) =
+            &command.kind
         {
             if hold.until_ms != 0 {
                 expires_ms = hold.until_ms;
