@@ -142,6 +142,9 @@ table! {
         /// seats and areas. With neither, the subscription has ended.
         SUBSCRIPTION_DATE: Key<EventId> = ("subscription.date", plain()), Kept, NotCopied, Unchanged,
             EventId(7) => "subscription.date=evt-00000000000000000000000007";
+        /// The time of the latest change of the remaining dates that the subscription has followed, or that staff have overruled.
+        SUBSCRIPTION_FOLLOWED: Key<u64> = ("subscription.followed", plain()), Kept, NotCopied, Updated,
+            1_500 => "subscription.followed=1500";
         SUBSCRIPTION_SEATS: Key<Vec<u32>> = ("subscription.seats", list()), Kept, NotCopied, Unchanged,
             vec![4, 5] => "subscription.seats=4 5";
         /// The concession of each of those places, seats first. Missing if all have the full price.
