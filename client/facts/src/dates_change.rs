@@ -4,7 +4,8 @@
 //! [`Mark`] just before its own part. Whatever keeps the part also keeps the mark, which names all dates of the decision.
 //!
 //! Releases up to 0.3.0 left no marks, and a booking whose attributes are full gets none. The key of a part still shows
-//! that it belongs to a change of several dates, but not to which. Those are [`suspected`] by comparing the dates.
+//! that it belongs to a change of several dates, but not to which. Those are [`suspected`] by comparing the dates, and so
+//! is a change whose marks a later one has replaced.
 
 use rowlock_client::buyers::Order;
 use rowlock_client::key::{is_part_key, part_key};
@@ -83,13 +84,28 @@ fn has_missed(Date { order, mark: own }: &Date, mark: &Mark) -> bool {
     let was_skipped =
         own.as_ref().is_some_and(|own| own.is_skipped && own.decided_ms >= mark.decided_ms);
     let takes_part = order.state == BookingState::Confirmed
-        && (mark.kind == Kind::Amount || !has_used_ticket(order));
+        && (mark.kind == Kind::Amount || !has_used_one_of(order, &mark.given));
 
     takes_part && !was_skipped && mark.dates.contains(&fingerprint(order))
 }
 
 fn has_used_ticket(order: &Order) -> bool {
     order.extras.tickets.iter().any(|ticket| ticket.redeemed.is_some())
+}
+
+/// True if the ticket of a given seat was used. All tickets count if no seat is given, or if the date lacks one of them,
+/// since it may have that seat under another number or as a substitute.
+fn has_used_one_of(order: &Order, given: &[u32]) -> bool {
+    if given.is_empty() || given.iter().any(|seat| !order.seats.contains(seat)) {
+        return has_used_ticket(order);
+    }
+
+    let extras = &order.extras;
+    let counted = (0_u32..).filter(|number| !extras.gone.contains(number));
+    let numbers = extras.numbers.iter().copied().chain(counted);
+    let is_used =
+        |number: u32| extras.tickets.iter().any(|it| it.place == number && it.redeemed.is_some());
+    order.seats.iter().zip(numbers).any(|(seat, number)| given.contains(seat) && is_used(number))
 }
 
 /// A date that seems to lack a change without marks.
@@ -100,36 +116,47 @@ pub struct Suspected {
     pub missed: BookingId,
 }
 
-/// Compares the dates of a purchase that has no marks. A change concerns only the dates that had not begun, so only those
-/// for which `is_coming` is still true are suspected.
+/// Compares the dates of a purchase by the parts that no mark explains. A change concerns only the dates that had not begun,
+/// so only those for which `is_coming` is still true are suspected.
 pub fn suspected(dates: &[Date], is_coming: impl Fn(&Order) -> bool) -> Vec<Suspected> {
-    if dates.iter().any(|date| date.mark.is_some()) {
-        return Vec::new();
-    }
-
     // A booking that a move has made may be younger than the change.
-    let paid_together = dates.iter().map(|date| &date.order);
-    let paid_together = Vec::from_iter(paid_together.filter(|it| it.ledger.combined.is_some()));
+    let paid_together = Vec::from_iter(dates.iter().filter(|it| it.order.ledger.combined.is_some()));
+    let marks = Vec::from_iter(dates.iter().filter_map(|date| date.mark.as_ref()));
 
     let mut found = Vec::new();
-    for &date in &paid_together {
+    for &own in &paid_together {
+        let date = &own.order;
         if date.state != BookingState::Confirmed || has_used_ticket(date) || !is_coming(date) {
             continue;
         }
 
-        found.extend(paid_together.iter().find_map(|other| {
-            let is_exchange = lacks_exchange(date, other);
+        // The marks decide whether the date has missed their changes, or was left out on purpose.
+        let keys = marks.iter().map(|mark| RequestKey(mark.key));
+        let lacked = Vec::from_iter(keys.filter(|&key| !has_part(date, key)));
+
+        let mut ahead = paid_together.iter().filter(|other| may_be_behind(own, other));
+        found.extend(ahead.find_map(|other| {
+            let other = &other.order;
+            let explained = Vec::from_iter(lacked.iter().map(|&key| part_key(key, other.id)));
+
+            let is_exchange = lacks_exchange(date, other, &explained);
             let suspected = Suspected { is_exchange, reached: other.id, missed: date.id };
-            (is_exchange || lacks_refund(date, other)).then_some(suspected)
+            (is_exchange || lacks_refund(date, other, &explained)).then_some(suspected)
         }));
     }
     found
 }
 
-fn lacks_refund(date: &Order, other: &Order) -> bool {
+/// False if the latest change of `other`, or a later one, has come to `date`. An earlier one may then have skipped it.
+fn may_be_behind(date: &Date, other: &Date) -> bool {
+    let marks = date.mark.as_ref().zip(other.mark.as_ref());
+    marks.is_none_or(|(own, others)| own.decided_ms < others.decided_ms)
+}
+
+fn lacks_refund(date: &Order, other: &Order, explained: &[RequestKey]) -> bool {
     let ledger = &other.ledger;
     let refunds = (0_u32..).zip(ledger.refund_keys.iter().zip(&other.extras.refunds));
-    let mut parts = refunds.filter(|(_, (key, _))| is_part_key(**key));
+    let mut parts = refunds.filter(|(_, (key, _))| is_part_key(**key) && !explained.contains(*key));
 
     parts.any(|(number, (_, part))| {
         let mut own = date.extras.refunds.iter();
@@ -154,9 +181,10 @@ fn lacks_refund(date: &Order, other: &Order) -> bool {
     })
 }
 
-fn lacks_exchange(date: &Order, other: &Order) -> bool {
+fn lacks_exchange(date: &Order, other: &Order, explained: &[RequestKey]) -> bool {
     let ledger = &other.ledger;
-    let parts = ledger.exchange_keys.iter().filter(|key| is_part_key(**key)).count();
+    let keys = ledger.exchange_keys.iter();
+    let parts = keys.filter(|key| is_part_key(**key) && !explained.contains(*key)).count();
     if date.ledger.exchange_keys.len() >= parts {
         return false;
     }

@@ -1,6 +1,7 @@
 //! A restore has kept a refund or an exchange of the remaining dates on only some of them, and has lost its operation.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use api_app::orders::moves::repair;
 use rowlock_client::operations::{Lease, OperationFilter, Runner};
@@ -8,8 +9,9 @@ use rowlock_client::types::{BookingId, ShardId};
 use rowlock_facts::dates_change::{Date, divided, suspected};
 use serde_json::{Value, json};
 
+use crate::crash_points::CrashPoint;
 use crate::harness::Server;
-use crate::support::seasons::{Season, Subscriber};
+use crate::support::seasons::{Season, Subscriber, subscriber};
 
 /// Alice's season ticket for seat 0 on three dates.
 struct Sold {
@@ -21,36 +23,69 @@ struct Sold {
 
 impl Sold {
     async fn new() -> Self {
+        Self::with_seats(&[0]).await
+    }
+
+    async fn with_seats(seats: &[usize]) -> Self {
         let server = Server::new();
         let season = Season::open(&server).await;
-        let bookings = Subscriber::new(&season, &[0]).await.ticket.texts("/dates/*/bookingId");
+        let bookings = Subscriber::new(&season, seats).await.ticket.texts("/dates/*/bookingId");
         let (season, events) = (season.id.clone(), season.events.clone());
         Self { server, season, events, bookings }
     }
 
     /// Returns a copy in which only the first date has a change, and which has no operation for it.
     async fn divided_by(&self, action: &str, body: &Value) -> Self {
-        for commands in 1..30 {
-            let provider = Arc::clone(&self.server.app.provider);
-            let copy = Self {
-                server: Server::over(self.server.cluster.copy(), provider),
-                season: self.season.clone(),
-                events: self.events.clone(),
-                bookings: self.bookings.clone(),
-            };
+        self.cut_after(0, action, body).await
+    }
+
+    fn copy(&self) -> Self {
+        Self {
+            server: Server::over(self.server.cluster.copy(), Arc::clone(&self.server.app.provider)),
+            season: self.season.clone(),
+            events: self.events.clone(),
+            bookings: self.bookings.clone(),
+        }
+    }
+
+    /// Returns a copy in which a change ends with its part on this date, and which has no operation for it.
+    async fn cut_after(&self, date: usize, action: &str, body: &Value) -> Self {
+        let changes = async |sold: &Self| {
+            let ledger = &sold.dates().await[date].order.ledger;
+            ledger.refund_keys.len() + ledger.exchange_keys.len()
+        };
+        let before = changes(self).await;
+
+        for commands in 1..60 {
+            let copy = self.copy();
             copy.server.stop_after(commands);
             let path = format!("/bookings/{}/{action}", self.bookings[0]);
             copy.server.post(&path, "organiser", body.clone()).await;
             copy.server.until_idle().await;
             copy.server.stop_after(u64::MAX);
 
-            let ledger = &copy.dates().await[0].order.ledger;
-            if !ledger.refund_keys.is_empty() || !ledger.exchange_keys.is_empty() {
+            if changes(&copy).await > before {
                 copy.lose_operations().await;
                 return copy;
             }
         }
-        panic!("the change never reached the first date");
+        panic!("the change never reached the date");
+    }
+
+    async fn subscribed_seats(&self) -> Vec<String> {
+        let path = format!("/bookings/{}/subscription", self.bookings[0]);
+        http!(self.server, "organiser" GET path => 200).texts("/places/*/seatNumber")
+    }
+
+    async fn refund_of(&self, seat: usize) -> Value {
+        let seats = self.server.seats(&self.events[0]).await;
+        json!({"dates": "remaining", "reason": "ill", "seatIds": [seats[seat]]})
+    }
+
+    async fn admit(&self, date: usize, place: usize) {
+        let order = http!(self.server, "organiser" GET ("/bookings/{}", self.bookings[date]));
+        let ticket = order.text_at(&format!("/tickets/{place}/ticketId"));
+        self.server.post("/tickets/redeem", "organiser", json!({"ticketId": ticket, "door": "North"})).await;
     }
 
     async fn lose_operations(&self) {
@@ -147,6 +182,102 @@ async fn date_that_staff_have_reseated_since_the_restore_keeps_its_seat() {
     sold.repair().await;
 
     assert_eq!(sold.states().await, ["AAAAA", "AAAAA", "ASAAA"]);
+}
+
+#[tokio::test]
+async fn subscription_follows_a_change_whether_or_not_a_date_has_missed_it() {
+    let sold = Sold::with_seats(&[0, 1]).await;
+    for last_reached in [0, 2] {
+        let restored = sold.cut_after(last_reached, "refund", &sold.refund_of(0).await).await;
+        assert_eq!(restored.subscribed_seats().await, ["1", "2"]);
+
+        restored.repair().await;
+
+        assert_eq!(restored.subscribed_seats().await, ["2"], "{last_reached}");
+    }
+}
+
+#[tokio::test]
+async fn repair_keeps_the_places_that_staff_have_set_since_the_change() {
+    let sold = Sold::with_seats(&[0, 1]).await;
+    for last_reached in [0, 2] {
+        let restored = sold.cut_after(last_reached, "refund", &sold.refund_of(0).await).await;
+        let path = format!("/bookings/{}/subscription", restored.bookings[0]);
+        let places = json!({"places": subscriber("anybody", &[1])["places"]});
+        http!(restored.server, "organiser" PUT path with places => 200);
+
+        restored.repair().await;
+
+        assert_eq!(restored.states().await, ["ASAAA"; 3]);
+        assert_eq!(restored.subscribed_seats().await, ["1"], "{last_reached}");
+    }
+}
+
+#[tokio::test]
+async fn date_that_has_lost_two_changes_is_reported() {
+    let sold = Sold::with_seats(&[0, 1]).await;
+    let backup = sold.dates().await.remove(2);
+    let path = format!("/bookings/{}/refund", sold.bookings[0]);
+    for seat in [0, 1] {
+        let body = sold.refund_of(seat).await;
+        http!(sold.server, "organiser" POST path with body => 200);
+
+        let mut dates = sold.dates().await;
+        assert!(divided(&dates).is_empty() && suspected(&dates, |_| true).is_empty());
+
+        dates[2] = backup.clone();
+        let proven = divided(&dates).into_iter().flat_map(|it| it.missed);
+        let all = proven.chain(suspected(&dates, |_| true).into_iter().map(|it| it.missed));
+        assert_eq!(sold.positions(all), [2], "reported once after the refund of seat {seat}");
+    }
+}
+
+#[tokio::test]
+async fn used_ticket_keeps_a_missed_date_only_if_the_refund_has_named_its_seat() {
+    let sold = Sold::with_seats(&[0, 1]).await;
+    let sold = sold.divided_by("refund", &sold.refund_of(0).await).await;
+    sold.admit(1, 0).await;
+    sold.admit(2, 1).await;
+    assert_eq!(sold.missed().await, [2]);
+
+    sold.repair().await;
+
+    assert_eq!(sold.states().await, ["ASAAA", "SSAAA", "ASAAA"]);
+}
+
+#[tokio::test]
+async fn paused_runner_leaves_the_mark_of_a_skipped_date() {
+    let sold = Sold::new().await;
+    let path = format!("/bookings/{}/refund", sold.bookings[0]);
+    let mut skips = 0;
+
+    for command in 0..60 {
+        let copy = sold.copy();
+        let gate = CrashPoint::new(command);
+        *copy.server.cluster.faults.before_command.lock().unwrap() = Some(Arc::clone(&gate));
+        let mut request = Box::pin(copy.server.post(&path, "organiser", refund()));
+        tokio::select! {
+            _ = &mut request => break,
+            () = gate.stopped() => {}
+        }
+
+        // The successor skips the last date if its ticket is still there to be used.
+        copy.admit(2, 0).await;
+        let successor = copy.server.sibling();
+        Box::pin(api_app::operations::round(&successor.app, Duration::from_hours(1))).await;
+        successor.until_idle().await;
+        let is_skipped = async || copy.dates().await.remove(2).mark.is_some_and(|it| it.is_skipped);
+        let was_skipped = is_skipped().await;
+
+        gate.open();
+        request.await;
+        copy.server.until_idle().await;
+
+        assert!(!was_skipped || is_skipped().await, "command {command}");
+        assert!(suspected(&copy.dates().await, |_| true).is_empty(), "command {command}");
+        skips += usize::from(was_skipped);
+    }
+    assert!(skips > 0);
 }
 
 #[tokio::test]

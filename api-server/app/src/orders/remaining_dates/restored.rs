@@ -5,6 +5,7 @@
 //! - The provider has paid a refund that the restore lost: it is recorded first, so its date is not refunded again.
 //! - Staff have refunded or exchanged a missed date since, or its ticket was used: it stays as it is.
 //! - Several servers repair at once: they derive the same key, and so share one operation.
+//! - The subscription has missed the change, even if no date has: it follows last, unless staff have edited it since.
 //! - The kept part does not tell what each date was owed, as with an amount or with cash at the desk, or a new seat is taken
 //!   by now: nothing changes, and `rowctl verify` reports the purchase.
 
@@ -27,6 +28,7 @@ use crate::app::App;
 use crate::money::payment::after_restore;
 use crate::operations::{self, Origin, Run};
 use crate::seasons::same_seats::SameSeats;
+use crate::seasons::subscriptions::{follow_remaining_dates, record_followed, unfollowed_changes};
 
 /// Returns the mark of a decision to change these bookings. A single one can't be divided, so it needs none.
 pub(super) async fn mark_of(
@@ -60,9 +62,19 @@ pub(super) async fn set_mark(
     is_skipped: bool,
 ) -> Result<(), Error> {
     let Some(mark) = mark else { return Ok(()) };
-    let patch = Patch::default().set(DATES_CHANGE, Mark { is_skipped, ..mark.clone() });
-
     let app = run.app.without_record();
+    let mut patch = Patch::default();
+
+    // A former runner may get here late, and must not undo the skip that its successor has recorded.
+    let mut is_skipped = is_skipped;
+    if !is_skipped {
+        let seen = find::optional(app.fresh_attributes(booking).await)?.unwrap_or_default();
+        let stored = seen.get_or_log(DATES_CHANGE);
+        is_skipped = stored.is_some_and(|it| it.key == mark.key && it.is_skipped);
+        patch = patch.only_if_unchanged(DATES_CHANGE, &seen);
+    }
+
+    let patch = patch.set(DATES_CHANGE, Mark { is_skipped, ..mark.clone() });
     find::optional(app.set_attributes(booking, patch, run.by, run.request.step_key()).await)
         .map(drop)
 }
@@ -90,6 +102,34 @@ pub(crate) async fn finish_divided(app: &App, purchase: &Purchase) -> Result<(),
 }
 
 async fn finish_all(app: &App, purchase: &Purchase) -> Result<(), Problem> {
+    Box::pin(finish_dates(app, purchase)).await?;
+    Box::pin(finish_subscription(app, purchase)).await
+}
+
+async fn finish_subscription(app: &App, purchase: &Purchase) -> Result<(), Problem> {
+    if unfollowed_changes(app, purchase, &[purchase.named()]).await?.is_empty() {
+        return Ok(());
+    }
+
+    // An open operation changes the subscription itself.
+    operations::settle(app, purchase.root().id.into()).await?;
+    let purchase = purchases::read(app, purchase.named().id).await?;
+    let orders = Vec::from_iter(purchase.bookings());
+
+    for mark in unfollowed_changes(app, &purchase, &orders).await? {
+        let (by, named) = (UserId(mark.by), purchases::read(app, BookingId(mark.named)).await?);
+        let taken = match &mark.kind {
+            Kind::Exchange { taken, .. } => taken.as_slice(),
+            Kind::Amount | Kind::Tickets { .. } => &[],
+        };
+
+        Box::pin(follow_remaining_dates(app, by, &named, &mark.given, taken)).await?;
+        Box::pin(record_followed(app, &purchase, &mark, by)).await?;
+    }
+    Ok(())
+}
+
+async fn finish_dates(app: &App, purchase: &Purchase) -> Result<(), Problem> {
     let missed = Box::pin(find_divided(app, purchase)).await?.into_iter().flat_map(|it| it.missed);
     let missed = Vec::from_iter(missed);
     if missed.is_empty() {
