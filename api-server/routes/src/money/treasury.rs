@@ -47,6 +47,10 @@ struct ReportView {
     /// was resolved in the period. The field is left out if there is none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     unmatched: Vec<UnmatchedRow>,
+    /// True if the list of unmatched money could not be read, so that `unmatched` may lack entries. The tables are
+    /// complete. The field is left out otherwise.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unmatched_incomplete: Option<bool>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -308,7 +312,7 @@ fn tax_name(group: &TaxGroup) -> String {
 fn to_csv(
     csv: Csv,
     report: &BTreeMap<String, Tables>,
-    unmatched: &[UnmatchedRow],
+    unmatched: Option<&[UnmatchedRow]>,
     events: &EventsById<'_>,
 ) -> String {
     let mut names = vec![
@@ -366,7 +370,13 @@ fn to_csv(
         }
     }
 
-    for row in unmatched {
+    if unmatched.is_none() {
+        let note = t!("This list is incomplete. Request the report again later.");
+        let mut cells = vec![csv.text(t!("Unmatched money")), csv.text(note)];
+        cells.resize(names.len(), String::new());
+        out.push_str(&csv.line(&cells));
+    }
+    for row in unmatched.unwrap_or_default() {
         let table = if row.resolved { t!("Resolved money") } else { t!("Unmatched money") };
         let mut cells = vec![csv.text(table), csv.text(&row.reference), row.currency.clone()];
         cells.resize(total_column.unwrap_or(cells.len()), String::new());
@@ -415,7 +425,9 @@ fn parse_selection(query: &Query) -> Result<Selection<'_>, Problem> {
         ("from" = Option<String>, Query, description = "The first day, such as 2027-03-01. By default there is none"),
         ("to" = Option<String>, Query, description = "The last day, which is included. By default there is none"),
         ("timeZone" = Option<String>, Query, description = "Such as Europe/London. By default that of most of the \
-            organisation's events; with `run` or `event`, that of its venue"), TableParams),
+            organisation's events; with `run` or `event`, that of its venue"),
+        ("unmatched" = Option<bool>, Query, description = "true: a CSV file also has rows of unmatched money, which are in \
+            no total. JSON always has it"), TableParams),
     responses((status = 200, description = "The report", content(
             (ReportView = "application/json"), (String = "text/csv"))),
         (status = 403, description = "not-allowed: needs the role organiser, or manager in the organisation"),
@@ -433,12 +445,18 @@ pub(crate) async fn report(call: Call<Unchecked>, query: Query) -> Result<Respon
     let period = Period { from, to, time_zone: zone.unwrap_or(usual_zone) };
     time::canonical_zone(&time::zone_name(&period.time_zone)).ok_or_else(unknown)?;
     let report = Box::pin(treasury::report(&call.app, &events, &period)).await?;
-    let unmatched = Box::pin(unmatched::read(&call.app, &events, &period)).await?;
-    let unmatched = Vec::from_iter(unmatched.iter().map(UnmatchedRow::of));
+
+    // A program that adds up the rows of a file would take these for takings.
+    let unmatched = if query.flag("unmatched")? || csv.is_none() {
+        Box::pin(unmatched::read(&call.app, &events, &period)).await?
+    } else {
+        Some(Vec::new())
+    };
+    let unmatched = unmatched.map(|all| Vec::from_iter(all.iter().map(UnmatchedRow::of)));
 
     let events: EventsById<'_> = events.iter().map(|event| (event.id, event)).collect();
     if let Some(csv) = csv {
-        return Ok(reply::csv(to_csv(csv, &report, &unmatched, &events), "report.csv"));
+        return Ok(reply::csv(to_csv(csv, &report, unmatched.as_deref(), &events), "report.csv"));
     }
     let currencies =
         report.iter().map(|(currency, tables)| CurrencyView::of(currency, tables, &events));
@@ -447,7 +465,8 @@ pub(crate) async fn report(call: Call<Unchecked>, query: Query) -> Result<Respon
         from: period.from,
         to: period.to,
         currencies: currencies.collect(),
-        unmatched,
+        unmatched_incomplete: unmatched.is_none().then_some(true),
+        unmatched: unmatched.unwrap_or_default(),
     };
     Ok(reply::private(reply::json(StatusCode::OK, &view)))
 }

@@ -71,8 +71,11 @@ const UNMATCHED_KINDS = { charge: t("Payment without an order"), refund: t("Refu
 /**
  * Returns the card of the money that no booking takes, if there is any.
  * @param {{kind: string, resolved: boolean, reference: string, currency: string, amount: number}[]} [rows]
+ * @param {boolean} [isIncomplete]
  */
-export function unmatchedCard(rows = []) {
+export function unmatchedCard(rows = [], isIncomplete = false) {
+  if (isIncomplete) return el("section.card.stack.tight", el("h3", t("Unmatched money")), el("p", t("This list is incomplete. Request the report again later.")));
+
   const lines = rows.map(({ kind, resolved, reference, currency, amount }) =>
     el("tr", el("th", { scope: "row" }, UNMATCHED_KINDS[kind] ?? kind, el("span.small.soft.date", reference)), el("td", resolved ? t("Resolved") : t("Not resolved yet")), el("td.number", money(amount, currency))),
   );

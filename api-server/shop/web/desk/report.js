@@ -72,7 +72,7 @@ export default async function report({ me, query }) {
   const tab = ([words, first, last]) => el("a", { href: link({ ...scope, from: first, to: last }), "aria-current": first === from && last === to && "page" }, words);
   const file = doing(t("Download as table"), async () => {
     const name = [t("Report"), named?.name, from, to].filter(Boolean).join(" ");
-    download(await api.file("/reports/treasurer", { ...scope, from, to, format: "csv", separator: separator() }), `${name}.csv`);
+    download(await api.file("/reports/treasurer", { ...scope, from, to, format: "csv", separator: separator(), unmatched: true }), `${name}.csv`);
   });
   const days = from || to ? [from, to].map((day) => (day ? dayName(day) : "…")).join(" – ") : t("All time");
   const isEmpty = answer.currencies.length === 0;
@@ -85,7 +85,7 @@ export default async function report({ me, query }) {
     ),
     el("div.stack.no-print", el("nav.tabs", { "aria-label": t("Period") }, usual.map(tab)), filters),
     isEmpty ? el("p.card.soft", t("Nothing was sold or refunded in these days.")) : answer.currencies.map((tables) => ofCurrency(tables, answer.currencies.length > 1)),
-    unmatchedCard(answer.unmatched),
+    unmatchedCard(answer.unmatched, answer.unmatchedIncomplete),
     el("p.small.soft.readable", t("A payment counts on the day it was made, and a refund on the day it was granted ({0}). Amounts include fees and taxes, as on the receipts.", answer.timeZone.replaceAll("_", " "))),
   );
 }

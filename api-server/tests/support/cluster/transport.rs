@@ -55,10 +55,14 @@ pub(crate) struct Faults {
     pub(crate) organisations_down: AtomicBool,
     /// The next read of an organisation is answered only once this receives a message, with the data from before.
     pub(crate) late: Mutex<Option<oneshot::Receiver<()>>>,
+    /// While set, the list of lost sales can't be read.
+    pub(crate) lost_sales_down: AtomicBool,
     /// While set, seat maps can't be read.
     pub(crate) maps_down: AtomicBool,
     /// This booking can't be read, as if its shard were down.
     pub(crate) unreadable_booking: Mutex<Option<rowlock_proto::BookingId>>,
+    /// Verdicts on this booking are refused, as if it were missing.
+    pub(crate) refused_verdict: Mutex<Option<rowlock_proto::BookingId>>,
     /// Bookings behind this number can't be read.
     pub(crate) readable: AtomicU32,
     /// While set, the answer to a command that attaches an intent is lost, and the cluster is unavailable from then
@@ -105,8 +109,10 @@ impl Default for Faults {
             before_link: Mutex::new(None),
             before_season_hold: Mutex::new(None),
             lose_outcomes: AtomicBool::new(false),
+            lost_sales_down: AtomicBool::new(false),
             maps_down: AtomicBool::new(false),
             unreadable_booking: Mutex::new(None),
+            refused_verdict: Mutex::new(None),
             readable: AtomicU32::new(u32::MAX),
             lose_attach: AtomicBool::new(false),
             changes_at_once: AtomicUsize::new(usize::MAX),
@@ -118,6 +124,11 @@ impl Default for Faults {
 /// Decrements a count; false if it was 0 already.
 fn take(count: &AtomicU64) -> bool {
     count.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1)).is_ok()
+}
+
+fn asks_for_lost_sales(get: &v1::GetAttributes) -> bool {
+    let holder = get.holder.as_ref().and_then(|holder| holder.kind.as_ref());
+    matches!(holder, Some(v1::attribute_holder::Kind::Name(name)) if name.starts_with(b"lostsale"))
 }
 
 /// Returns the name of a call's query or command, such as `GetBooking`.
@@ -167,6 +178,9 @@ impl Faults {
                     self.orders_read.fetch_add(1, Ordering::SeqCst);
                     let unreadable = *self.unreadable_booking.lock().unwrap();
                     unreadable.is_some_and(|id| get.booking[..] == id.to_bytes())
+                }
+                Some(Query::GetAttributes(get)) if asks_for_lost_sales(get) => {
+                    self.lost_sales_down.load(Ordering::SeqCst)
                 }
                 Some(Query::GetAttributes(_) | Query::GetEvent(_)) => {
                     self.orders_read.fetch_add(1, Ordering::SeqCst);
@@ -223,6 +237,26 @@ fn innermost(command: &v1::Command) -> Option<&Command> {
         Command::IfHeld(condition) => innermost(condition.command.as_ref()?),
         Command::WithSharedSeats(shared) => innermost(shared.command.as_ref()?),
         kind => Some(kind),
+    }
+}
+
+/// Makes a verdict on `booking` name one that does not exist.
+fn spoil_verdict(command: &mut v1::Command, booking: rowlock_proto::BookingId) {
+    match &mut command.kind {
+        Some(Command::RequestStep(step)) => {
+            if let Some(inner) = &mut step.command {
+                spoil_verdict(inner, booking);
+            }
+        }
+        Some(Command::Risk(risk)) => {
+            if let Some(v1::risk_command::Kind::Judge(judge)) = &mut risk.kind
+                && judge.booking[..] == booking.to_bytes()
+            {
+                let missing = rowlock_proto::BookingId(booking.0 ^ 1);
+                judge.booking = missing.to_bytes().into_iter().collect();
+            }
+        }
+        _ => {}
     }
 }
 
@@ -316,7 +350,12 @@ impl FaultyTransport {
         }
     }
 
-    async fn forward(&self, call: v1::Call) -> Result<v1::Answer, Broken> {
+    async fn forward(&self, mut call: v1::Call) -> Result<v1::Answer, Broken> {
+        let refused = *self.cluster.faults.refused_verdict.lock().unwrap();
+        if let (Some(booking), Some(Body::Command(command))) = (refused, &mut call.body) {
+            spoil_verdict(command, booking);
+        }
+
         let Some(body) = &call.body else { return Err(Broken::Unsent) };
         let is_stopped = matches!(body, Body::Command(_)) && !self.switch.admit_command();
         if is_stopped || self.cluster.faults.prevents(body) {
