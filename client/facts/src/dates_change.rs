@@ -120,7 +120,8 @@ pub struct Suspected {
 /// so only those for which `is_coming` is still true are suspected.
 pub fn suspected(dates: &[Date], is_coming: impl Fn(&Order) -> bool) -> Vec<Suspected> {
     // A booking that a move has made may be younger than the change.
-    let paid_together = Vec::from_iter(dates.iter().filter(|it| it.order.ledger.combined.is_some()));
+    let paid_together =
+        Vec::from_iter(dates.iter().filter(|it| it.order.ledger.combined.is_some()));
     let marks = Vec::from_iter(dates.iter().filter_map(|date| date.mark.as_ref()));
 
     let mut found = Vec::new();

@@ -9,6 +9,8 @@
 //! - The server dies after the remaining dates have changed: their operation goes on, and changes the subscription.
 //! - A change is applied twice: the second finds none of the old seats, and changes nothing.
 //! - Two changes meet: each write requires the record that it has read, and is computed again if that differs.
+//! - A restore keeps the change of the dates, and loses that of the subscription: the lead then also lacks the time of
+//!   that change, so the repair follows it. An edit by staff records that time too, so the repair leaves it alone.
 
 use std::collections::BTreeMap;
 
@@ -18,10 +20,14 @@ use api_domain::moves::moved_to;
 use api_domain::owner::{Contact, Owner, StoredOrder};
 use api_domain::places::PlaceKind;
 use api_domain::purchase::Purchase;
+use rowlock_client::key::{is_part_key, request_key};
 use rowlock_client::seasons::{SeasonBooking, SubscribedPlaces, Subscription};
-use rowlock_client::types::{BookingId, BookingState, Buyer, Event, EventId, EventState};
+use rowlock_client::types::{BookingId, BookingState, Buyer, Event, EventId, EventState, UserId};
 use rowlock_client::{Error, Principal};
-use rowlock_proto::ErrorCode;
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::booking::{DATES_CHANGE, SUBSCRIPTION_FOLLOWED};
+use rowlock_facts::dates_change::{self, Kind, Mark};
+use rowlock_proto::{ErrorCode, RequestKey};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -35,7 +41,6 @@ use crate::access::find::optional;
 use crate::access::purchases;
 use crate::app::{App, Call};
 use crate::layout::SeatLabel;
-use crate::operations::Run;
 use crate::places::SEATS_MAX;
 
 /// `PAID`: it is on next year's list. `OPEN`, `DECLINED` and `LAPSED`: a renewal that is not paid. `ENDED`: it was paid, and
@@ -462,13 +467,94 @@ pub async fn set(
     };
     let origin = (Principal::seller(caller.user), request.key());
     Box::pin(subscription::update_once(app, &season, root, origin, change)).await?;
+
+    let overruled = Box::pin(overrule_changes(app, &purchase, caller.user)).await;
+    overruled.map_err(|error| Problem::from(error).after_side_effect())?;
     Box::pin(read(app, booking)).await.map_err(Problem::after_side_effect)
+}
+
+/// Keeps the repair after a restore from applying the purchase's earlier changes to places that staff have set.
+async fn overrule_changes(app: &App, purchase: &Purchase, by: UserId) -> Result<(), Error> {
+    let orders = Vec::from_iter(purchase.bookings());
+    let marks = unfollowed_changes(app, purchase, &orders).await?;
+    match marks.last() {
+        Some(latest) => record_followed(app, purchase, latest, by).await,
+        None => Ok(()),
+    }
+}
+
+/// Returns the latest change of each of these dates, if it concerns the subscription and that has not followed it. The
+/// oldest comes first.
+pub(crate) async fn unfollowed_changes(
+    app: &App,
+    purchase: &Purchase,
+    orders: &[&StoredOrder],
+) -> Result<Vec<Mark>, Error> {
+    if purchase.root().ledger.season.is_none() {
+        return Ok(Vec::new());
+    }
+
+    let mut marks = Vec::new();
+    for &order in orders {
+        let ledger = &order.ledger;
+        if !ledger.refund_keys.iter().chain(&ledger.exchange_keys).any(|&it| is_part_key(it)) {
+            continue;
+        }
+
+        // A repair has a derived key, and only completes a change whose own mark another date has.
+        let mark = app.fresh_attributes(order.id).await?.get_or_log(DATES_CHANGE);
+        marks.extend(mark.filter(|mark| {
+            let key = RequestKey(mark.key);
+            mark.kind != Kind::Amount && !is_part_key(key) && dates_change::has_part(order, key)
+        }));
+    }
+    if marks.is_empty() {
+        return Ok(marks);
+    }
+
+    let of_lead = app.fresh_attributes(purchase.root().id).await?;
+    let followed_ms = of_lead.get_or_log(SUBSCRIPTION_FOLLOWED);
+    marks.retain(|mark| Some(mark.decided_ms) > followed_ms);
+    marks.sort_by_key(|mark| (mark.decided_ms, mark.key));
+    marks.dedup_by_key(|mark| mark.key);
+    Ok(marks)
+}
+
+/// Records that the subscription needs neither this change nor an earlier one. It must come after the subscription's own
+/// write. Both are in the lead's shard, so a restore that keeps this one keeps both.
+pub(crate) async fn record_followed(
+    app: &App,
+    purchase: &Purchase,
+    mark: &Mark,
+    by: UserId,
+) -> Result<(), Error> {
+    let (app, root) = (app.without_record_unless_replay(), purchase.root());
+    if root.ledger.season.is_none() || app.is_replay() {
+        return Ok(());
+    }
+
+    // A write is refused only if another has raised the time, so this ends.
+    loop {
+        let seen = app.fresh_attributes(root.id).await?;
+        if seen.get_or_log(SUBSCRIPTION_FOLLOWED) >= Some(mark.decided_ms) {
+            return Ok(());
+        }
+
+        let patch = Patch::default()
+            .set(SUBSCRIPTION_FOLLOWED, mark.decided_ms)
+            .only_if_unchanged(SUBSCRIPTION_FOLLOWED, &seen);
+        match app.set_attributes(root.id, patch, Principal::seller(by), request_key()).await {
+            Err(error) if error.code() == Some(ErrorCode::AlreadyExists) => {}
+            written => return optional(written).map(drop),
+        }
+    }
 }
 
 /// Follows a refund or an exchange of all remaining dates. The seats are those of the named booking's plan. If `given` is
 /// empty, all places were given up. `purchase` must have been read after the dates have changed.
 pub(crate) async fn follow_remaining_dates(
-    Run { app, by, .. }: &Run,
+    app: &App,
+    by: UserId,
     purchase: &Purchase,
     given: &[u32],
     taken: &[u32],
@@ -504,7 +590,7 @@ pub(crate) async fn follow_remaining_dates(
         let types = concessions::redistribute(typed, &new, &on_tickets);
         record.places = Some(to_stored(next.id, &new, types));
     };
-    Box::pin(subscription::update(app, &season, root, Principal::seller(*by), change)).await?;
+    Box::pin(subscription::update(app, &season, root, Principal::seller(by), change)).await?;
     Ok(())
 }
 

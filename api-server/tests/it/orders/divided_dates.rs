@@ -85,7 +85,9 @@ impl Sold {
     async fn admit(&self, date: usize, place: usize) {
         let order = http!(self.server, "organiser" GET ("/bookings/{}", self.bookings[date]));
         let ticket = order.text_at(&format!("/tickets/{place}/ticketId"));
-        self.server.post("/tickets/redeem", "organiser", json!({"ticketId": ticket, "door": "North"})).await;
+        self.server
+            .post("/tickets/redeem", "organiser", json!({"ticketId": ticket, "door": "North"}))
+            .await;
     }
 
     async fn lose_operations(&self) {

@@ -7,6 +7,7 @@
 
 pub(crate) mod refund;
 pub(crate) mod reseat;
+mod restored;
 
 use api_base::problem::Problem;
 use api_base::time;
@@ -15,6 +16,7 @@ use api_domain::purchase::{DateRefusal, Purchase, RemainingDate};
 use api_domain::status::is_upcoming;
 use rowlock_client::types::{Booking, BookingId, EventId, OrganisationId};
 use rowlock_client::{Answered, Error, Refusal};
+use rowlock_facts::dates_change::Mark;
 use rowlock_proto::ErrorCode;
 use rowlock_proto::currency::cash_step;
 use serde::{Deserialize, Serialize};
@@ -24,6 +26,7 @@ use utoipa::ToSchema;
 pub(super) use self::refund::announce_refund;
 pub use self::refund::refund;
 pub use self::reseat::reseat;
+pub(super) use self::restored::finish_divided;
 use super::pending_changes::current_purchase;
 use crate::access::order::OrderAccess;
 use crate::access::{Permission, find, load, purchases};
@@ -52,6 +55,10 @@ pub(crate) struct Outcome {
 }
 
 impl Outcome {
+    fn first_reason(&self) -> Option<String> {
+        self.skipped_dates.first().map(|date| date.code.clone())
+    }
+
     fn skip(&mut self, booking: BookingId, code: ErrorCode) {
         let (booking_id, code) = (booking.to_string(), code.as_str().to_owned());
         self.skipped_dates.push(SkippedDate { booking_id, code });
@@ -154,13 +161,7 @@ async fn find_dates(
         let booking = Answered { value: found.value.booking.clone(), at: found.at };
         Box::pin(after_restore::check_booking(app, &booking)).await;
 
-        let own_seats = Box::pin(same_seats.on(app, member.event, &given)).await?;
-        let mut own_seats = Vec::from_iter(own_seats.into_iter().flatten());
-        for (own, substitute) in substituted_seats(member) {
-            if own_seats.contains(&own) {
-                own_seats.push(substitute);
-            }
-        }
+        let own_seats = Box::pin(seats_on(app, &same_seats, member, &given)).await?;
 
         let date =
             ScopedDate { booking: member.id.0, seats: (!seats.is_empty()).then_some(own_seats) };
@@ -176,6 +177,23 @@ async fn find_dates(
         given,
     };
     Ok(Found { purchase, scope, dates, same_seats })
+}
+
+/// Returns the seats of one date that stand for those that are `given` up.
+async fn seats_on(
+    app: &App,
+    same_seats: &SameSeats,
+    date: &StoredOrder,
+    given: &[u32],
+) -> Result<Vec<u32>, Problem> {
+    let seats = Box::pin(same_seats.on(app, date.event, given)).await?;
+    let mut seats = Vec::from_iter(seats.into_iter().flatten());
+    for (own, substitute) in substituted_seats(date) {
+        if seats.contains(&own) {
+            seats.push(substitute);
+        }
+    }
+    Ok(seats)
 }
 
 impl ScopedDate {
@@ -204,18 +222,30 @@ impl Scope {
         &self,
         run: &Run,
         taken: &[u32],
+        mark: Option<&Mark>,
         outcome: &mut Outcome,
     ) -> Result<(), Problem> {
-        let purchase = purchases::read(&run.app, self.named()).await?;
-        let changing = subscriptions::follow_remaining_dates(run, &purchase, &self.given, taken);
+        // A repair has a derived key. The subscription may have had its change, and an edit by staff since.
+        if rowlock_client::key::is_part_key(run.key) {
+            return Ok(());
+        }
+
+        let Run { app, by, .. } = run;
+        let purchase = purchases::read(app, self.named()).await?;
+        let changing =
+            subscriptions::follow_remaining_dates(app, *by, &purchase, &self.given, taken);
         match Box::pin(changing).await {
             // The dates have changed, so a refusal must not keep their emails back.
             Err(problem) if problem.status().is_client_error() => {
                 outcome.skip(purchase.root().id, problem.code());
-                Ok(())
             }
-            changed => changed,
+            changed => changed?,
         }
+
+        if let Some(mark) = mark {
+            Box::pin(subscriptions::record_followed(app, &purchase, mark, *by)).await?;
+        }
+        Ok(())
     }
 }
 

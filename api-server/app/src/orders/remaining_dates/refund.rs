@@ -289,7 +289,11 @@ impl RefundDates {
         Self { scope, request }
     }
 
-    async fn mark(&self, shares: &[(usize, RefundShare)], run: &Run) -> Result<Option<Mark>, Error> {
+    async fn mark(
+        &self,
+        shares: &[(usize, RefundShare)],
+        run: &Run,
+    ) -> Result<Option<Mark>, Error> {
         let dates = shares.iter().filter_map(|(position, _)| self.scope.dates.get(*position));
         let bookings = Vec::from_iter(dates.map(ScopedDate::id));
 
@@ -333,7 +337,8 @@ impl RefundDates {
                 found => found?,
             };
             let date = Box::pin(scoped.load(app, found)).await?;
-            let (refund, shortfall) = match next_step(&date, &self.request.order(), share, run.key) {
+            let (refund, shortfall) = match next_step(&date, &self.request.order(), share, run.key)
+            {
                 DateStep::Done(shortfall) => return Ok(shortfall),
                 DateStep::Refund(refund, shortfall) => (refund, shortfall),
             };
@@ -368,7 +373,8 @@ impl RefundDates {
         }
 
         if self.request.amount == 0 {
-            Box::pin(self.scope.change_subscription(run, &[], &mut state.outcome)).await?;
+            let mark = state.mark.as_ref();
+            Box::pin(self.scope.change_subscription(run, &[], mark, &mut state.outcome)).await?;
         }
         state.phase = Phase::Announcing;
         Ok(progress(state.shares.len(), state.shares.len()))
@@ -389,7 +395,8 @@ fn next_step(
     key: RequestKey,
 ) -> DateStep {
     let shortfall = |places: usize| {
-        matches!(share, RefundShare::Tickets(all) if places < all).then(|| reason_for_skipping(date))
+        matches!(share, RefundShare::Tickets(all) if places < all)
+            .then(|| reason_for_skipping(date))
     };
 
     // An earlier runner has made it, and the reconciler pays it if that one did not.

@@ -344,7 +344,8 @@ impl ReseatDates {
             return Ok(Next::Refused(no_tickets()));
         }
 
-        Box::pin(self.scope.change_subscription(run, &self.taken, &mut state.outcome)).await?;
+        let (taken, mark) = (&self.taken, state.mark.as_ref());
+        Box::pin(self.scope.change_subscription(run, taken, mark, &mut state.outcome)).await?;
         state.phase = Phase::Announcing;
         Ok(progress(self.scope.dates.len(), self.scope.dates.len()))
     }
