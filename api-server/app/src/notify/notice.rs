@@ -360,7 +360,8 @@ impl Notice {
         Ok(Written::Email(Box::new(email)))
     }
 
-    /// Writes one email for those of this notice and its others that still apply.
+    /// Writes one email for those of this notice and its others that still apply. Those that have another address by now
+    /// leave it, and are queued on their own.
     async fn write_with_other_notices(
         &mut self,
         app: &App,
@@ -372,17 +373,21 @@ impl Notice {
 
         let mut to = String::new();
         let mut dates: Vec<PersonsDate> = Vec::new();
-        for notice in notices {
+        let mut elsewhere = Vec::new();
+        for (position, notice) in notices.into_iter().enumerate() {
             let Some((address, date)) = Box::pin(notice.read_date(app)).await? else { continue };
             if dates.is_empty() {
                 to.clone_from(&address);
             }
-            // The address of an account may have changed since the notice was queued.
             if address == to {
                 dates.push(date);
+            } else {
+                // The first notice that applies chooses the address, so this is one of the others.
+                elsewhere.push((position - 1, date.order));
             }
         }
         dates.sort_by_key(|date| date.event.spec.date_ms);
+        Box::pin(self.queue_apart(app, &elsewhere)).await?;
 
         if dates.is_empty() {
             return Ok(Written::Nothing);
@@ -391,6 +396,26 @@ impl Notice {
             return Ok(Written::OverBudget);
         }
         Box::pin(write_combined(app, (order, event), to, dates)).await
+    }
+
+    /// Moves the other notices at these ascending positions into one new entry of the queue. Each comes with its order.
+    async fn queue_apart(
+        &mut self,
+        app: &App,
+        leaving: &[(usize, StoredOrder)],
+    ) -> Result<(), Error> {
+        let Some(((first, order), rest)) = leaving.split_first() else { return Ok(()) };
+        let other_notices =
+            rest.iter().map(|(position, _)| self.other_notices[*position].clone()).collect();
+        let notice = Self { other_notices, ..self.other_notices[*first].clone() };
+
+        let queued = app.email_queue.enqueue(&app.inventory, notice.job(order, Priority::Bulk));
+        queued.await.map_err(|problem| unavailable(problem.code().as_str()))?;
+
+        for (position, _) in leaving.iter().rev() {
+            self.other_notices.remove(*position);
+        }
+        Ok(())
     }
 
     /// Returns the recipient's address and their booking as they are now; `None` if there is nothing or nobody to tell.

@@ -18,14 +18,15 @@ const PAGE_BOOKINGS: u32 = 32;
 pub(super) async fn prepare(app: App, json: String) -> (Prepared, Option<String>) {
     match serde_json::from_str(&json) {
         Ok(Queued::Order(mut notice)) => {
-            let was_admitted = notice.is_admitted;
+            let before = (notice.is_admitted, notice.other_notices.len());
             let prepared = match notice.write_if_due(&app).await {
                 Ok(Written::Email(email)) => Prepared::Email(email, notice.recheck(&app)),
                 Ok(Written::Nothing) => Prepared::Ended(Outcome::Done),
                 Ok(Written::OverBudget) => Prepared::Ended(Outcome::OverBudget),
                 Err(_) => Prepared::Ended(Outcome::Outage),
             };
-            (prepared, (notice.is_admitted != was_admitted).then(|| Queued::Order(notice).json()))
+            let has_changed = (notice.is_admitted, notice.other_notices.len()) != before;
+            (prepared, has_changed.then(|| Queued::Order(notice).json()))
         }
         Ok(Queued::NewDate { event, reschedule, after }) => {
             let mut notifier = Notifier::without_feed(&app);

@@ -198,7 +198,11 @@ impl ShortChange for ReviewOrder {
         }
 
         // Before the upgrade is finalised, nothing finishes an interrupted review. The order then still awaits one.
-        Box::pin(self.judge(run, named)).await
+        match Box::pin(self.judge(run, named)).await {
+            // The refunds of a rejection are made, so a refusal must not keep their email back.
+            Err(problem) if !self.is_fine && problem.status().is_client_error() => Ok(()),
+            judged => judged,
+        }
     }
 
     async fn announce(&self, run: &Run) -> Result<(), Problem> {

@@ -167,6 +167,53 @@ async fn queued_email_survives_a_rotation_of_the_key_and_a_server_that_lacks_it(
 }
 
 #[tokio::test]
+async fn waiting_email_about_a_hall_reaches_both_addresses_once_one_purchase_has_another() {
+    let first = Server::new();
+    let seat_list = |row: &str| {
+        format!("section,row,seat,last-seat,category\nBALCONY,{row},1,2,Balcony\nFLOOR,F,1,2,Floor")
+    };
+    let hall = http!(first, "organiser" POST "/venues" {"name": "Hall", "city": "Cork", "country": "IE", "seatList": seat_list("A")}
+        => 201).id();
+
+    let mut orders = Vec::new();
+    for date in ["2100-01-01T19:00:00Z", "2100-01-02T19:00:00Z"] {
+        let event = first.event_with(&hall, json!({"date": date})).await;
+        let seats = first.seats(&event).await;
+        let hold =
+            http!(first, "alice" POST "/bookings" {"eventId": event, "seatIds": [seats[0]]} => 201);
+        http!(first, "alice" PUT "/bookings/{hold}/buyer" {"email": ANN} => success);
+        http!(first, "alice" POST "/bookings/{hold}/payment" {"paymentMethodId": "pm_card_visa", "amount": 80} => 200);
+        orders.push(hold.id());
+    }
+
+    let (cluster, server) = (&first.cluster, deferring(&first.cluster));
+    server.until_found("", 2).await;
+    let renames = [json!({"old": ["BALCONY", "A"], "new": ["BALCONY", "AA"]})];
+    http!(server, "organiser" PUT "/venues/{hall}/seat-map" {"seatList": seat_list("AA"), "renames": renames} => success);
+    crate::harness::wait_for("the email to wait", async || {
+        (queued(cluster).await > 0).then_some(())
+    })
+    .await;
+    server.until_idle().await;
+    http!(server, "organiser" PUT ("/bookings/{}/buyer", orders[0]) {"email": BEN} => success);
+    server.until_idle().await;
+
+    // The notice that is queued again must not be queued once more by the next attempt of the first email.
+    notify::send_queued(&server.app, Duration::from_hours(2)).await;
+    let working = successor(cluster).await;
+    notify::send_queued(&working.app, 2 * DAY).await;
+
+    for address in [ANN, BEN] {
+        let sent = emails_to(&working, address).into_iter().map(|email| Part::parse(&email));
+        assert_eq!(
+            sent.filter(|it| it.header("Subject").contains("new names")).count(),
+            1,
+            "{address}"
+        );
+    }
+}
+
+#[tokio::test]
 async fn restore_sends_queued_emails_unless_the_backup_is_old() {
     let server = deferring(&Cluster::new());
     submit(&server, ANN).await;

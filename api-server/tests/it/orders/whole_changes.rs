@@ -175,6 +175,8 @@ async fn ticket_that_is_used_during_the_change_is_left_as_it_is_and_named() {
 
         check!(scanned => 200);
         check!(reply => 200, .skippedDates == [{"bookingId": last, "code": "ticket-redeemed"}]);
+        http!(door, "organiser" GET "/operations?includeFailed=true"
+            => .operations[*].reason == ["ticket-redeemed"], .operations[0].status == "FINISHED");
         assert_eq!(sold.states(server).await, [after, after, "SAAAA"]);
         assert_eq!(emails_to(server, ALICE).len(), 1);
     }
@@ -239,9 +241,8 @@ async fn change_of_remaining_dates_waits_for_the_upgrade_and_that_of_one_date_do
     );
 }
 
-#[tokio::test]
-async fn verdict_on_several_dates_is_whole_and_has_one_email_after_a_crash_at_any_command() {
-    let first = &Server::new();
+/// Returns the orders of three dates that one payment has bought, and that await a review.
+async fn flagged_dates(first: &Server) -> Vec<String> {
     first.add_user("alice").await;
     let mut holds = Vec::new();
     for event in dates(first, &first.venue().await, 3).await {
@@ -254,6 +255,27 @@ async fn verdict_on_several_dates_is_whole_and_has_one_email_after_a_crash_at_an
     }
     http!(first, "alice" POST ("/bookings/{}/payment", holds[0])
         {"paymentMethodId": "pm_card_riskLevelElevated", "amount": 240, "withBookingIds": holds[1..]} => 200);
+    holds
+}
+
+#[tokio::test]
+async fn rejection_has_its_email_even_if_the_last_verdict_is_refused() {
+    let server = &Server::new();
+    let holds = flagged_dates(server).await;
+    server.skip_feeds().await;
+    *server.cluster.faults.refused_verdict.lock().unwrap() = Some(holds[0].parse().unwrap());
+
+    let path = format!("/bookings/{}/judgement", holds[0]);
+    http!(server, "organiser" POST path {"fine": false} => 200, .status == "REFUNDED", .risk.status == "WAITING");
+    server.recover().await;
+
+    assert_eq!(emails_to(server, ALICE).len(), 1);
+}
+
+#[tokio::test]
+async fn verdict_on_several_dates_is_whole_and_has_one_email_after_a_crash_at_any_command() {
+    let first = &Server::new();
+    let holds = flagged_dates(first).await;
 
     for fine in [true, false] {
         for commands in 1..=COMMANDS_MAX {
