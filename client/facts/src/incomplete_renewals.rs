@@ -43,7 +43,11 @@ async fn renewal_date(client: &Client, season: &str) -> Result<Option<EventId>, 
     attributes::read(client, SeasonRecord::of(season)).await?.get(keys::season::RENEWAL_DATE)
 }
 
-async fn incomplete_leads(client: &Client, season: &str, date: EventId) -> Result<Vec<Order>, Error> {
+async fn incomplete_leads(
+    client: &Client,
+    season: &str,
+    date: EventId,
+) -> Result<Vec<Order>, Error> {
     let filter = SeasonHoldFilter {
         season: season.to_owned(),
         only_leads: true,

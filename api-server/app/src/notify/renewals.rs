@@ -65,7 +65,7 @@ pub(super) async fn queue_page(
     news: News,
     after: u32,
 ) -> Result<Option<u32>, Problem> {
-    let (mut leads, next) = 
+    let (mut leads, next) =
         unpaid_page(app, (season, event), Unpaid::Leads, (after, PAGE_BOOKINGS)).await?;
     leads.retain(is_open_renewal);
 

@@ -105,7 +105,8 @@ impl Fate {
             return Ok(Self::Moved);
         }
 
-        let notified_ms = app.fresh_attributes(RenewalRecord::of(lead.user)).await?.get(NOTIFIED)?;
+        let notified_ms =
+            app.fresh_attributes(RenewalRecord::of(lead.user)).await?.get(NOTIFIED)?;
         Ok(if notified_ms.is_some_and(|due_ms| due_ms >= lead.expires_ms) {
             // A released renewal gets this news only if it was open until its season ended, or until its deadline.
             if season.status() == SeasonStatus::Ended { Self::TooFewDates } else { Self::Lapsed }

@@ -24,7 +24,11 @@ use crate::app::App;
 
 /// Returns a renewal's own prices, with the season's concessions. A correction of `earlier` own prices leaves their
 /// concessions as they are.
-pub(crate) fn own_prices(full: Vec<u64>, season: &Season, earlier: Option<&OwnPrices>) -> OwnPrices {
+pub(crate) fn own_prices(
+    full: Vec<u64>,
+    season: &Season,
+    earlier: Option<&OwnPrices>,
+) -> OwnPrices {
     let mut concessions = typed_concessions(&season.concessions);
     for concession in &mut concessions {
         if let Some(kept) = earlier.and_then(|own| own_concession(own, &concession.name)) {
@@ -72,7 +76,8 @@ impl From<ExceptionsJson> for Exceptions {
         let concession = |(name, prices)| ConcessionPrice { name, prices };
         let concessions = json.concessions.into_iter().map(concession).collect();
 
-        let substitute = |(date, own_seat, seat)| Substitute { date: EventId(date), own_seat, seat };
+        let substitute =
+            |(date, own_seat, seat)| Substitute { date: EventId(date), own_seat, seat };
         Self {
             prices: json.prices.map(|full| OwnPrices { full, concessions }),
             substitutes: json.substitutes.into_iter().map(substitute).collect(),

@@ -65,7 +65,8 @@ impl Scenario<'_> {
             let name = &season.name;
             let stored = app.inventory.date_seasons(date.id).await.unwrap().value.remove(0);
             let channel = SeasonChannel::KeepUntil { closes_ms: until_ms };
-            let put = app.inventory.put_date_season(date.id, stored, channel, CLUSTER, request_key());
+            let put =
+                app.inventory.put_date_season(date.id, stored, channel, CLUSTER, request_key());
             put.await.unwrap();
 
             let keep =

@@ -102,7 +102,8 @@ pub(crate) async fn hold_lead(
 
     // The attributes come first, since the feed's consumers read them as soon as the lead exists.
     Box::pin(store_for_guest(app, hold.user, &dates_of(season), &subscription)).await?;
-    let held = Box::pin(holds::hold_date(app, (season, date), (hold, types), principal, key)).await?;
+    let held =
+        Box::pin(holds::hold_date(app, (season, date), (hold, types), principal, key)).await?;
 
     let is_empty = |it: &Subscription| *it == Subscription::default();
     if !is_empty(&subscription) && operations::is_available(app, date.id.slot()).await? {
