@@ -201,7 +201,8 @@ impl Model {
     ) -> Response {
         let in_grace = self.events.get(event_no).is_some_and(|event| event.grace.is_some());
         let closed = self.closed_for_hold(event_no, number, false);
-        let date = self.find_booking(event_no, number, user).and_then(|it| it.ledger.season.clone());
+        let date =
+            self.find_booking(event_no, number, user).and_then(|it| it.ledger.season.clone());
         let is_paused = in_grace
             || date.is_some_and(|date| self.events[event_no].is_season_closed(&date.season));
         let Some(booking) = self.find_booking(event_no, number, user) else {

@@ -85,7 +85,8 @@ async fn latest_deadline_ms(app: &App, date: EventId, season: String) -> Result<
     let mut next = Some(0);
     while let Some(after) = next {
         let holds;
-        (holds, next) = app.inventory.season_holds(date, &filter, after, PAGE_BOOKINGS).await?.value;
+        (holds, next) =
+            app.inventory.season_holds(date, &filter, after, PAGE_BOOKINGS).await?.value;
         latest_ms = holds.iter().map(|hold| hold.order.expires_ms).fold(latest_ms, u64::max);
     }
     Ok(latest_ms)

@@ -206,8 +206,10 @@ impl ShortChange for TakeBack {
     async fn change(&self, run: &Run) -> Result<(), Problem> {
         let (place, version, to) = (self.place, self.version, UserId(self.sender));
         let command = DateCommand::Transfer { place, version, to };
-        let (id, friend) = (BookingId(self.booking), UserId(self.friend));
-        apply_to_date(&run.app, id, command, friend.into(), run.key).await?;
+
+        // The friend's own transfer would be refused while transfers are off. The version makes sure that they still
+        // hold the ticket.
+        apply_to_date(&run.app, BookingId(self.booking), command, CLUSTER.into(), run.key).await?;
         Ok(())
     }
 

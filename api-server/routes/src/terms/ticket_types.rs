@@ -197,7 +197,7 @@ pub(crate) struct TicketTypesView {
 /// their types and prices. An empty list removes all types. A date of a season must keep the season's concessions.
 #[utoipa::path(put, path = "/events/{eventId}/ticket-types", tag = "terms", request_body = NewTicketTypes,
     responses((status = 200, description = "The ticket types", body = TicketTypesView),
-        (status = 409, description = "event-state-conflict, season-indivisible, terms-full")))]
+        (status = 409, description = "event-state-conflict, season-indivisible, terms-full; for a season's date upgrade-not-finalized")))]
 pub(crate) async fn set(
     call: Call,
     managed: ManagedEvent,

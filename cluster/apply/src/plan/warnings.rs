@@ -19,7 +19,9 @@ const WAITING_CHANGES: &[&str] = &[
     "adding dates to a run, changing several of its dates, or importing several events at once",
     "changing a hall's seating plan, or the details of a hall that has coming events",
     "changing a renewal's places, substitutes or prices, or a season's prices or concessions while renewals are open",
+    "changing the ticket types of a season's date",
     "deleting a season",
+    "offering a list of renewals in the background, which the desk sends in batches instead",
 ];
 
 pub(super) fn all(facts: &Facts, members: &Members, steps: &[Step]) -> Vec<String> {

@@ -214,6 +214,7 @@ async fn references_to_a_shard_that_ends_earlier_are_repaired_or_reported() {
     // From here on, shard 0 loses everything.
     client.delete_user(leaver).await.unwrap();
     let later = EventPatch { date_ms: Some(spec.date_ms + 60_000), ..EventPatch::default() };
+    seller.set(early, "run.claimed-time", spec.date_ms + 60_000).await;
     client.update_event(early, later, CLUSTER, request_key()).await.unwrap();
     let late = seller.event(1, &spec).await;
     seller.set(late, "run", early).await;

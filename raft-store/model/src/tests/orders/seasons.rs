@@ -365,7 +365,8 @@ pub(in crate::tests) fn season_history() -> Histories {
 fn protection_op() -> impl Strategy<Value = Op> {
     let name = || prop::sample::select(SEASONS.to_vec()).prop_map(str::to_owned);
     let time = || prop::sample::select(vec![20_000, DAY_MS, 200 * DAY_MS]);
-    let concessions = prop::sample::subsequence(vec!["adult".to_owned(), "child".to_owned()], 0..=1);
+    let concessions =
+        prop::sample::subsequence(vec!["adult".to_owned(), "child".to_owned()], 0..=1);
 
     let record = prop_oneof![
         (name(), concessions, any::<bool>()).prop_map(|(name, concessions, is_closed)| {
