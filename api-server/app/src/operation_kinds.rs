@@ -7,6 +7,7 @@ use crate::operations::{Adopt, Kind};
 
 /// A kind's name, goal and state are stored, so they may gain optional fields, but never change otherwise.
 const KINDS: &[Kind] = &[
+    Kind::of::<crate::operations::parts::Part>(),
     // Buyers, codes and friends.
     Kind::of::<crate::accounts::deletion::DeleteAccount>(),
     Kind::of::<crate::orders::pending_changes::ChangePurchase>(),
@@ -21,16 +22,20 @@ const KINDS: &[Kind] = &[
     Kind::of::<crate::money::chargebacks::RecordChargeback>(),
     Kind::of::<crate::money::chargebacks::ReverseChargeback>(),
     Kind::of::<crate::money::payment::chargeback_shifts::ShiftChargebacks>(),
+    Kind::of::<crate::money::payment::daily_comparison::CompareChange>(),
     Kind::of::<crate::money::payment::daily_comparison::ComparePayments>(),
     Kind::of::<crate::money::payment::disputes::FollowDisputes>(),
     // Seasons and renewals.
     Kind::of::<crate::orders::renewals::changes::ChangeRenewal>(),
     Kind::of::<crate::orders::renewals::extensions::ExtendRenewals>(),
+    Kind::of::<crate::orders::renewals::lists::OfferList>(),
     Kind::of::<crate::orders::renewals::next_date::MoveRenewal>(),
     Kind::of::<crate::orders::renewals::offers::OfferRenewals>(),
     Kind::of::<crate::orders::renewals::season_changes::ChangeSeason>(),
     Kind::of::<crate::orders::renewals::season_changes::RepriceRenewals>(),
+    Kind::of::<crate::orders::renewals::season_end::EndSeason>(),
     Kind::of::<crate::seasons::creation::CreateSeason>(),
+    Kind::of::<crate::seasons::records::migration::MigrateSeason>(),
     Kind::of::<crate::seasons::release::ReleaseSeasonTicket>(),
     Kind::of::<crate::seasons::removal::DeleteSeason>(),
     Kind::of::<crate::seasons::renewal_amendment::Amendment>(),
@@ -57,6 +62,7 @@ const KINDS: &[Kind] = &[
     Kind::of::<crate::auth::phones::UpdateProfile>(),
     Kind::of::<crate::notify::ResendTickets>(),
     Kind::of::<crate::notify::mailing::SendMessage>(),
+    Kind::of::<crate::notify::renamed_seats::hall::AnnounceHallChange>(),
     Kind::of::<crate::notify::renamed_seats::hall::AnnounceRenamedSeats>(),
     Kind::of::<crate::organisations::invitations::InviteMember>(),
     Kind::of::<crate::organisations::members::ChangeMember>(),

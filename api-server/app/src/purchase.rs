@@ -85,6 +85,7 @@ async fn send(
     let as_booking = |order: Answered<StoredOrder>| order.map(|order| order.booking);
 
     let booking = match command {
+        Command::SetBuyer(None) => Box::pin(client.forget_buyer(id, by)).await,
         Command::SetBuyer(buyer) => client.set_buyer(id, buyer, by).await,
         Command::CorrectBuyer(buyer, correction) => {
             client.correct_buyer(id, buyer, correction, by, key).await?;

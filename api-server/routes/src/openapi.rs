@@ -43,6 +43,7 @@ endpoints! {
         HoldExpired,
         PaymentUnresolved,
         RefundOwed,
+        api_app::orders::renewals::lists::RenewalListResults,
         values::BookingFormat,
         values::EventSort,
         values::Paper,

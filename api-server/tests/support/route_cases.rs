@@ -427,6 +427,14 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
             &[200],
             |world| json!({"renewUntil": seasons::in_days(&world.server, 10), "subscribers": [seasons::subscriber("ann", &[1])]}),
         ),
+        case(
+            POST,
+            "/seasons/{seasonId}/renewal-lists",
+            Organiser,
+            &[202],
+            |world| json!({"renewUntil": seasons::in_days(&world.server, 10), "subscribers": [seasons::subscriber("ann", &[1])]}),
+        ),
+        case(GET, "/seasons/{seasonId}/renewal-lists", Seller, &[200], none),
         // The world's season has no renewals. `seasons/renewal_changes.rs` has the changes that succeed.
         case(
             PATCH,

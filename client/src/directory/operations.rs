@@ -189,6 +189,11 @@ impl Lease {
             .await
     }
 
+    /// Lets other operations have the subject from the next write on. Call it only if no step is left that changes it.
+    pub const fn free_subject(&mut self) {
+        self.operation.standing.frees_subject = true;
+    }
+
     /// Gives the operation back after a failed step. The pause before the next attempt grows with the outage.
     pub async fn fail(&mut self, reason: &str) -> Result<(), Error> {
         const PAUSE_MS_MIN: u64 = 1_000;
@@ -205,13 +210,23 @@ impl Lease {
 
     /// Ends the operation, whose change is complete.
     pub async fn finish(&mut self, outcome: Vec<u8>) -> Result<(), Error> {
-        let done = self.operation.standing.total;
-        self.write(Standing { done, ..self.ended(outcome) }).await
+        self.finish_with(outcome, None).await
+    }
+
+    /// Like [`Self::finish`]. `skipped` is the error code of the first part that the operation had to leave out.
+    pub async fn finish_with(
+        &mut self,
+        outcome: Vec<u8>,
+        skipped: Option<String>,
+    ) -> Result<(), Error> {
+        let (done, failure) = (self.operation.standing.total, skipped.unwrap_or_default());
+        self.write(Standing { done, failure, ..self.ended(outcome) }).await
     }
 
     /// Ends an operation that has changed nothing. Its request may begin it again.
-    pub async fn refuse(&mut self, outcome: Vec<u8>) -> Result<(), Error> {
-        self.write(Standing { is_refused: true, ..self.ended(outcome) }).await
+    pub async fn refuse(&mut self, outcome: Vec<u8>, code: ErrorCode) -> Result<(), Error> {
+        let failure = code.as_str().to_owned();
+        self.write(Standing { is_refused: true, failure, ..self.ended(outcome) }).await
     }
 
     fn ended(&self, state: Vec<u8>) -> Standing {

@@ -24,7 +24,7 @@ pub struct ReturnQuote {
     /// The refund, after the fee.
     pub amount: u64,
     pub fee: u64,
-    /// What refunds of an amount have taken off the price of these places.
+    /// The amount that earlier partial refunds have taken off the price of these places.
     pub reduction: u64,
 }
 

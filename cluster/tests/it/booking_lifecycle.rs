@@ -134,7 +134,7 @@ async fn verify_accepts_each_step_of_a_move_and_names_a_share_that_does_not_add_
 }
 
 /// Buys a seat at each of two new events with one payment. Returns the lead and the part.
-async fn two_dates(shop: &Shop, organiser: &str, buyer: &str) -> [BookingId; 2] {
+pub(crate) async fn two_dates(shop: &Shop, organiser: &str, buyer: &str) -> [BookingId; 2] {
     let mut holds = Vec::new();
     for _ in 0..2 {
         let event = event(shop, organiser).await;

@@ -7,6 +7,7 @@ mod cmd;
 mod contexts;
 mod conventions;
 mod diagnosis;
+mod divided_changes;
 mod imports;
 mod init;
 mod install;

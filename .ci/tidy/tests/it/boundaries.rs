@@ -68,6 +68,7 @@ fn use_cases_take_their_keys_from_the_router() {
         "app/src/money/payment/",
         "moves/repair.rs",
         "app/restores.rs",
+        "remaining_dates/restored.rs",
         "webhooks/delivery.rs",
         "email_queue/",
         "notify/bookmarks.rs",
@@ -76,9 +77,9 @@ fn use_cases_take_their_keys_from_the_router() {
         "renewals/next_date.rs",
         "renewals/reminders.rs",
         "renewals/season_end.rs",
-        "seasons/deadline.rs",
-        // So does the erasure of old buyers.
-        "seasons/renewal_reference.rs",
+        "renewals/adoption.rs",
+        // So do the erasure of old buyers and the migration. Each write of a season's records is conditional.
+        "seasons/records/",
         // A lock is no step of its request, and its commands are conditional.
         "app/edit_lock.rs",
     ];

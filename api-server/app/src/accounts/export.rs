@@ -18,7 +18,7 @@ use crate::auth::orders;
 use crate::identity::caller::Caller;
 use crate::layout::Layout;
 use crate::orders::personal_data::unpaid_orders_of_account;
-use crate::seasons::renewal_reference;
+use crate::seasons::records::subscription;
 use crate::tickets::friends;
 
 /// Limit of a user's own bookings in an export, and of those with their address.
@@ -124,7 +124,7 @@ impl PersonalData {
         let event = app.cached_event(booking.event).await?;
         let layout = app.layout_of(&event).await?;
         let subscriber_reference = if matches!(role, BookingRole::Buyer) {
-            Box::pin(renewal_reference::read(app, &booking)).await?
+            Box::pin(subscription::reference_of(app, &booking)).await?
         } else {
             None
         };

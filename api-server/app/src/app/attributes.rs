@@ -68,7 +68,7 @@ impl App {
     /// Indexes an event that was read at `revision`, with attributes that are at least as new.
     pub async fn put_into_index(&self, event: Event, revision: u64) -> Result<(), Error> {
         let attributes = self.fresh_attributes(event.id).await?;
-        let event = as_indexed(self, &self.inventory, event, &attributes).await?;
+        let event = as_indexed(self, &self.inventory, event).await?;
         self.index.put(event, &attributes, revision);
         Ok(())
     }

@@ -56,12 +56,11 @@ use crate::caches::expiry_tracker::ExpiryTracker;
 use crate::caches::idempotency::IdempotencyCache;
 use crate::caches::key_quotas::KeyQuotaCache;
 use crate::caches::members::OrganisationCache;
-use crate::caches::renewal_scans::RenewalScans;
 use crate::caches::report_index::ReportIndex;
 use crate::caches::seat_maps::SeatMapCache;
 use crate::caches::seats::SeatCache;
 use crate::caches::sessions::SessionCache;
-use crate::caches::subscriber_tables::SubscriberTables;
+use crate::caches::silent_shards::SilentShards;
 use crate::caches::values::{DateLabel, ValueCache};
 use crate::delivery::email_budget::{EmailBudget, EmailLimits};
 use crate::delivery::email_queue::EmailQueue;
@@ -246,6 +245,7 @@ pub struct Parts {
     pub index: Index,
     pub events: EventCache,
     pub(crate) report_index: ReportIndex,
+    pub(crate) silent_shards: SilentShards,
     pub(crate) attribute_cache: AttributeCache,
     pub expiry_tracker: ExpiryTracker,
     pub members: OrganisationCache,
@@ -286,13 +286,13 @@ pub struct Parts {
     pub(crate) guest_holds: GuestHolds,
     pub buyer_rules: ValueCache<EventId, BuyerRules>,
     pub(crate) date_labels: ValueCache<EventId, DateLabel>,
+    /// Changes to seasons are not in the feed, so these live for only five seconds.
+    pub(crate) season_facts: ValueCache<u128, Option<rowlock_client::seasons::SeasonFacts>, 5>,
     pub(crate) streets: ValueCache<VenueId, String>,
     pub(crate) venue_maps: ValueCache<VenueId, SeatMapHash>,
     /// The key has the event's map and its number of blocked seats, so a change of the plan needs no eviction.
     pub(crate) removed_seat_counts: ValueCache<(EventId, SeatMapHash, u32), u32>,
     pub(crate) sellable: SellableCache,
-    pub(crate) subscriber_tables: SubscriberTables,
-    pub(crate) renewal_scans: RenewalScans,
     pub verified_buyers: bool,
     pub proof_of_work: ProofOfWork,
     pub risk: Risk,
@@ -386,6 +386,7 @@ impl App {
             index,
             events: EventCache::default(),
             report_index: ReportIndex::default(),
+            silent_shards: SilentShards::default(),
             attribute_cache: AttributeCache::default(),
             expiry_tracker: ExpiryTracker::default(),
             members: OrganisationCache::default(),
@@ -418,12 +419,11 @@ impl App {
             guest_holds: GuestHolds::new(options.guest_places_max, store),
             buyer_rules: ValueCache::default(),
             date_labels: ValueCache::default(),
+            season_facts: ValueCache::default(),
             streets: ValueCache::default(),
             venue_maps: ValueCache::default(),
             removed_seat_counts: ValueCache::default(),
             sellable: SellableCache::default(),
-            subscriber_tables: SubscriberTables::default(),
-            renewal_scans: RenewalScans::default(),
             verified_buyers: options.verified_buyers,
             proof_of_work: ProofOfWork::new(options.proof_of_work_from),
             risk: Risk::default(),

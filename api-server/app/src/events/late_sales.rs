@@ -30,9 +30,9 @@ use crate::operations::Run;
 const LEGACY_CHANNEL: &str = "Late sale";
 const LEGACY_CODE: &str = "late-sale";
 /// Limit of an event's channels; the core has the same.
-const CHANNELS_MAX: usize = 100;
+pub(crate) const CHANNELS_MAX: usize = 100;
 /// Limit of an event's access codes; the core has the same.
-const CODES_MAX: u32 = 10_000;
+pub(crate) const CODES_MAX: u32 = 10_000;
 
 /// The channel of a late sale, and its access code.
 #[derive(Debug)]

@@ -79,7 +79,7 @@ async fn load_shard(app: &App, shard: ShardId) -> Result<u64, rowlock_client::Er
         let attributes = try_join_all(reads.collect::<Vec<_>>()).await?;
         for (event, attributes) in page.value.items.into_iter().zip(attributes) {
             app.events.refresh(&event);
-            let event = as_indexed(app, &app.replicas, event, &attributes).await?;
+            let event = as_indexed(app, &app.replicas, event).await?;
             app.index.put(event, &attributes, page.at.revision);
         }
         if !page.value.more || after.is_none() {
@@ -307,7 +307,7 @@ async fn read_event(
     let attributes = attributes::read(&app.replicas, event).await?;
     app.events.refresh(&found);
 
-    let value = as_indexed(app, &app.replicas, found, &attributes).await?;
+    let value = as_indexed(app, &app.replicas, found).await?;
     Ok((Answered { value, at }, attributes))
 }
 

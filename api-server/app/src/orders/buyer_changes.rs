@@ -22,7 +22,7 @@ use crate::auth::person::plain_address;
 use crate::delivery::email_budget::BookingEmail;
 use crate::limits::rate_limit::{self, Policy};
 use crate::purchase;
-use crate::seasons::renewal_reference;
+use crate::seasons::records::subscription;
 use crate::tickets::friends;
 
 /// Returns the lead in place of a further date of an unpaid renewal, which leaves its buyer to the lead.
@@ -98,7 +98,7 @@ pub async fn delete(call: &Call, access: OrderAccess) -> Result<Position, Proble
     let (found, is_staff) = access.resolve(false)?;
     if found.value.extras.buyer.is_none() {
         // Stored data has renewals whose buyer was erased without their reference.
-        Box::pin(renewal_reference::erase(&call.app, &found.value)).await?;
+        Box::pin(subscription::erase_reference(&call.app, &found.value)).await?;
         return Ok(found.at);
     }
 

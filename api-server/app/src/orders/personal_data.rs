@@ -28,7 +28,7 @@ use crate::delivery::email_queue::Recipient;
 use crate::purchase;
 use crate::request::Request;
 use crate::seasons::holds::{self, SeasonTicket};
-use crate::seasons::renewal_reference;
+use crate::seasons::records::subscription;
 use crate::tickets::friends;
 
 /// The shard of the consumer whose lease chooses the server for the daily run.
@@ -43,7 +43,7 @@ const PAGE_ITEMS: u32 = 500;
 
 /// Erases what is stored about a booking's buyer outside the booking.
 pub(super) async fn erase_copies(app: &App, order: &StoredOrder) -> Result<(), Problem> {
-    Box::pin(renewal_reference::erase(app, order)).await?;
+    Box::pin(subscription::erase_reference(app, order)).await?;
     Ok(app.email_queue.erase(&app.inventory, Recipient::Buyer(order.id)).await?)
 }
 
@@ -96,7 +96,7 @@ pub async fn forget_unused_address(app: &App, email: &str) {
 
 /// Releases all dates of a renewal, unless its payment has begun.
 async fn end_renewal(app: &App, lead: &StoredOrder) -> Result<(), Problem> {
-    let Some(ticket) = Box::pin(SeasonTicket::read(app, lead)).await? else { return Ok(()) };
+    let ticket = Box::pin(SeasonTicket::read_by_id(app, lead.id)).await?;
     match holds::release_dates(app, &Request::of_erasure(lead.id), &ticket).await {
         Ok(_) | Err(Error::Refused(_)) => Ok(()),
         Err(error) => Err(error.into()),

@@ -9,6 +9,7 @@ use api_domain::owner::StoredOrder;
 use api_domain::places::PlaceKind;
 use futures_util::future::try_join_all;
 use rowlock_client::seasons::SeasonDate;
+use rowlock_client::seasons::Substitute;
 use rowlock_client::terms::EventTerms;
 use rowlock_client::types::{Booking, BookingState, Event, EventId, SeatState, Seats};
 use rowlock_client::{Answered, Error};
@@ -17,7 +18,7 @@ use rowlock_proto::ErrorCode;
 use serde_json::json;
 
 use super::holds::{ended, may_be_of_season, on_date, places};
-use super::renewal_terms::{RenewalTerms, Substitute};
+use super::renewal_terms::RenewalTerms;
 use super::subscribers::SubscribedPlace;
 use super::{Season, concessions};
 use crate::app::App;

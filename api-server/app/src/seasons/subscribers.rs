@@ -120,8 +120,13 @@ fn subscriber(
     Subscriber { reference, name, email, phone, address, places: places.collect() }
 }
 
-/// Returns a page of next year's list.
-pub async fn paid(app: &App, season: &Season, after: u64) -> Result<SubscriberList, Problem> {
+/// Returns a page of next year's list. It reads the whole season, since any other row may claim the same seat.
+pub async fn paid(
+    app: &App,
+    season: &Season,
+    after: u64,
+    limit: usize,
+) -> Result<SubscriberList, Problem> {
     let mut rows = Box::pin(table::read(app, season)).await?;
     rows.retain(|row| row.status == SubscriptionStatus::Paid && row.cursor > after);
     rows.sort_by_key(|row| row.cursor);
@@ -129,7 +134,7 @@ pub async fn paid(app: &App, season: &Season, after: u64) -> Result<SubscriberLi
 
     let mut list = SubscriberList::default();
     let mut last = after;
-    for row in rest.by_ref().take(PAGE_BOOKINGS as usize) {
+    for row in rest.by_ref().take(limit) {
         list.subscribers.push(subscriber(
             row.root,
             row.holder.clone(),
@@ -206,6 +211,35 @@ async fn paid_root(app: &App, reference: &str) -> Result<Option<StoredOrder>, Pr
         Err(_) => return Ok(None),
     };
     Ok((root.ledger.season.is_some() && root.state.was_sold()).then_some(root))
+}
+
+/// True if a row's reference is that of a season ticket of this organisation whose holder was erased on request.
+async fn is_erased(app: &App, season: &Season, subscriber: &Subscriber) -> Result<bool, Problem> {
+    let Some(root) = Box::pin(paid_root(app, &subscriber.reference)).await? else {
+        return Ok(false);
+    };
+
+    // Only an erasure on request has an epoch. After the automatic one, the organiser's own copy of the list still counts.
+    if root.purchase.erased_in == 0 {
+        return Ok(false);
+    }
+    let organisation = app.cached_event(root.event).await?.spec.organisation;
+    Ok(organisation == season.next().spec.organisation)
+}
+
+/// Returns the positions among `rows` whose subscriber has asked for an erasure. The list may be older than that request.
+pub(crate) async fn erased_rows(
+    app: &App,
+    season: &Season,
+    (list, rows): (&[Subscriber], &[usize]),
+) -> Result<BTreeSet<usize>, Problem> {
+    let reads =
+        Vec::from_iter(rows.iter().map(|&row| Box::pin(is_erased(app, season, &list[row]))));
+    let verdicts: Vec<bool> =
+        stream::iter(reads).buffered(CONCURRENT_READS_MAX).try_collect().await?;
+
+    let erased = rows.iter().zip(verdicts).filter(|(_, is_erased)| *is_erased);
+    Ok(erased.map(|(&row, _)| row).collect())
 }
 
 /// Returns a season if it has the hall and the organisation of `offered`, and its labels are known.

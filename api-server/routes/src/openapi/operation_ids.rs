@@ -26,6 +26,7 @@ pub const OVERRIDES: &[(&str, &str, &str)] = &[
     ("post", "/seasons/{seasonId}/desk-bookings", "holdSeasonTicketAtDesk"),
     ("post", "/seasons/{seasonId}/read-subscribers", "readSubscribers"),
     ("post", "/seasons/{seasonId}/reminders", "remindSubscribers"),
+    ("post", "/seasons/{seasonId}/renewal-lists", "offerRenewalList"),
     ("post", "/seasons/{seasonId}/renewals", "offerRenewals"),
     ("patch", "/seasons/{seasonId}/renewals", "extendRenewals"),
     ("patch", "/bookings/{bookingId}/renewal", "changeRenewal"),

@@ -103,7 +103,6 @@ pub(super) const OTHER_MEMBERS: &[(&str, Type, &str)] = &[
     ("difference", Decimal, "exchange-dearer: the further cost of the new places."),
     ("disputable", Decimal, "The amount that can still be charged back."),
     ("door", Text, "ticket-redeemed: the door."),
-    ("draftId", Text, "A copy of an event was refused halfway: the draft that it has left."),
     ("eventDate", Time, "ticket-of-another-event: its date."),
     ("eventId", Text, "ticket-of-another-event: its id."),
     ("eventName", Text, "ticket-of-another-event: its name."),

@@ -80,6 +80,9 @@ values! {
     /// The way in which money moved. A refund by bank transfer or as a credit is invoice, and one that is not paid yet is
     /// owed.
     ReportTender = Means::ALL.map(Means::as_str);
+    /// A charge that has bought nothing, a refund that no booking has decided, a failed refund that none owes again, or a
+    /// dispute that none records.
+    UnmatchedMoneyKind = ["charge", "refund", "failed-refund", "dispute"];
     /// Payer of the refund: the payment PROVIDER, or staff at the DESK.
     RefundPayer = status::RefundPayer::NAMES;
     /// OWED until the money is paid back, then PAID.

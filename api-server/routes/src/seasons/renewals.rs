@@ -27,6 +27,9 @@ use super::by_category;
 use crate::endpoint::endpoints;
 use crate::paging::Paging;
 
+const PAGE_ROWS: usize = 500;
+/// One page can have the longest list that can be offered.
+const PAGE_ROWS_MAX: usize = 25_000;
 /// Enough for the longest list, with six places for each subscriber.
 const LIST_VALUES: ValueLimit = ValueLimit { total: 1_000_000, ..ValueLimit::USUAL };
 
@@ -47,8 +50,9 @@ endpoints! {
 /// and those that are wholly refunded or charged back.
 #[utoipa::path(get, path = "/seasons/{seasonId}/subscribers", tag = "bookings",
     params(("renewing" = Option<bool>, Query, description = "true: instead, those whose renewal is still open"),
-        ("cursor" = Option<String>, Query, description = "`nextCursor` of the page before")),
-    responses((status = 200, description = "At most 500 subscribers", body = SubscriberList),
+        ("cursor" = Option<String>, Query, description = "`nextCursor` of the page before"),
+        ("limit" = Option<usize>, Query, minimum = 1, maximum = 25_000, description = "The rows of a page of next year's list; 500 by default. Each page reads the whole season, so ask for a long list at once")),
+    responses((status = 200, description = "A page of subscribers", body = SubscriberList),
         (status = 422, description = "invalid")))]
 pub(crate) async fn list(
     call: Call,
@@ -59,7 +63,9 @@ pub(crate) async fn list(
     let list = if query.flag("renewing")? {
         Box::pin(subscribers::renewing(app, season, query.number("cursor")?.unwrap_or(0))).await?
     } else {
-        Box::pin(subscribers::paid(app, season, query.number("cursor")?.unwrap_or(0))).await?
+        let after = query.number("cursor")?.unwrap_or(0);
+        let limit = query.limit(PAGE_ROWS, PAGE_ROWS_MAX)?;
+        Box::pin(subscribers::paid(app, season, after, limit)).await?
     };
     Ok(reply::json(StatusCode::OK, &list))
 }

@@ -49,7 +49,7 @@ async function subscribersOf(season) {
   const subscribers = [];
   let doubtful = 0;
   for (let cursor = "0"; cursor;) {
-    const page = await api.get(`/seasons/${season}/subscribers`, { cursor });
+    const page = await api.get(`/seasons/${season}/subscribers`, { cursor, limit: 25000 });
     doubtful += page.doubts?.length ?? 0;
     subscribers.push(...page.subscribers);
     cursor = page.nextCursor;

@@ -343,10 +343,7 @@ async fn cancelled_date_names_no_wrong_amount_wherever_the_record_of_a_chargebac
 
         let text = email(other, ALICE, "Cancelled").await.text(TEXT);
         let is_right = text.contains("You get $40.00 back") || !text.contains("You get $");
-        assert!(
-            is_right || !has_begun,
-            "{commands}: {text}"
-        );
+        assert!(is_right || !has_begun, "{commands}: {text}");
         if !server.was_interrupted() {
             break;
         }

@@ -6,6 +6,7 @@ mod buyers;
 mod call_counts;
 mod combined;
 mod desk;
+mod divided_dates;
 mod event_bookings;
 mod exchanges;
 mod fraud;

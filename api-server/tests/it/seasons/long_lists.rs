@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::interruptions::copy_of;
 use super::renewals::pay;
 use crate::cluster::Cluster;
-use crate::harness::{Reply, Server};
+use crate::harness::{Reply, Server, cash};
 use crate::support::seasons::{Season, dates, in_days, renewal_tokens, subscriber};
 
 /// Returns the subscribers of these seats. They have no address, so that nobody writes their emails.
@@ -126,6 +126,29 @@ async fn corrected_row_in_a_later_batch_names_its_renewal() {
     check!(send_list(&season, "k2", &list).await => 202);
     server.until_idle().await;
     assert_eq!(season.states().await, ["RARAA"; 3]);
+}
+
+#[tokio::test]
+async fn subscriber_who_was_erased_after_the_list_was_read_gets_no_offer() {
+    let server = &Server::new();
+    let (old, next) = (Season::open(server).await, Season::open(server).await);
+    let seats = server.seats(&old.events[0]).await;
+
+    let mut tickets = Vec::new();
+    for (seat, name) in seats.iter().zip(["Ann", "Bo"]) {
+        let held = http!(server, "organiser" POST ("/seasons/{}/desk-bookings", old.id)
+            {"seatIds": [seat], "buyer": {"name": name}} => 201);
+        http!(server, "organiser" POST "/bookings/{held}/confirm-direct" with cash(100) => 200);
+        tickets.push(held.id());
+    }
+    let list =
+        http!(server, "organiser" GET ("/seasons/{}/subscribers", old.id) => .subscribers len 2);
+    let erased = http!(server, "organiser" DELETE ("/bookings/{}/buyer", tickets[0]));
+    assert!(erased.status.is_success());
+
+    check!(offer_list(&next, "k1", list.list("/subscribers")).await
+        => .outcome.kept == 1, .outcome.refused[*].index == [0]);
+    assert_eq!(next.states().await, ["ARAAA"; 3]);
 }
 
 /// The list takes two parts and two batches, with one subscriber in each.

@@ -14,6 +14,7 @@ mod operations;
 mod other_buyers;
 mod pages;
 mod pending_changes;
+mod records;
 mod remaining_dates;
 mod renewal_changes;
 mod renewal_holders;

@@ -155,6 +155,7 @@ async fn program_cannot_change_the_buyer_or_the_card_of_one_date() {
     let recall = Correction::RecallTickets;
     let answers = [
         client.set_buyer(id, Some(buyer(SECOND)), CLUSTER).await.map(drop),
+        client.set_buyer(id, None, order.user).await.map(drop),
         client.correct_buyer(id, buyer(FIRST), recall, CLUSTER, request_key()).await.map(drop),
         client
             .transfer_ticket(id, 0, version, order.user, order.user, request_key())

@@ -211,7 +211,8 @@ async fn p11_desk_does_not_finish_a_prepared_payment_whose_dates_differ() {
     let begun = inventory.begin_order(lead, &shares, CLUSTER, RequestKey(9)).await.unwrap().value;
     let attempt = begun.as_lead().unwrap().attempt;
     for part in &shares[1..] {
-        let join = inventory.join_order(part.booking, lead, attempt, part.amount, CLUSTER, RequestKey(10));
+        let join =
+            inventory.join_order(part.booking, lead, attempt, part.amount, CLUSTER, RequestKey(10));
         join.await.unwrap();
     }
     inventory.prepare_order(lead, attempt, CLUSTER, RequestKey(11)).await.unwrap();

@@ -126,6 +126,21 @@ async fn table_needs_no_more_queries_for_more_subscribers() {
 }
 
 #[tokio::test]
+async fn next_years_list_has_pages_of_the_size_that_is_asked_for() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    season.buy("alice", &[0]).await;
+    season.buy("bob", &[1]).await;
+    let list = format!("/seasons/{}/subscribers", season.id);
+
+    let first = http!(server, "organiser" GET "{list}?limit=1" => .subscribers len 1);
+    http!(server, "organiser" GET ("{list}?limit=1&cursor={}", first.text_at("/nextCursor"))
+        => .subscribers len 1, .subscribers[0].places[0].seatNumber == "2", lacks "nextCursor");
+    http!(server, "organiser" GET "{list}?limit=25000" => .subscribers len 2);
+    http!(server, "organiser" GET "{list}?limit=25001" => 422);
+}
+
+#[tokio::test]
 async fn table_has_a_new_subscriber_at_once() {
     let server = &Server::new();
     let season = Season::open(server).await;

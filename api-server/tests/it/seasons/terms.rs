@@ -6,8 +6,6 @@ use api_app::auth::orders::booking_of_token;
 use api_app::orders::personal_data;
 use rowlock_client::CLUSTER;
 use rowlock_client::types::{EventId, RequestKey};
-use rowlock_facts::attributes::keys::renewal::REFERENCE;
-use rowlock_facts::attributes::names::RenewalRecord;
 use serde_json::{Value, json};
 
 use super::concessions::season_with_concession;
@@ -169,11 +167,16 @@ async fn only_staff_give_a_renewal_other_seats_on_the_date_of_an_own_shop() {
     check!(pay(server, &token, 100.0).await => 200);
 }
 
-/// Takes "Reduced" off the last date, as a program can that calls the cluster.
+/// Takes "Reduced" off the last date, as a program could before cluster version 5.
 async fn remove_reduced(season: &Season<'_>) {
     let client = &season.server.app.inventory;
     let date: EventId = season.events[2].parse().unwrap();
     let (adult, _) = client.terms(date, 0, 0).await.unwrap().value.ticket_types.remove(0);
+
+    let mut record = client.date_seasons(date).await.unwrap().value.remove(0);
+    record.concessions.clear();
+    let channel = rowlock_client::seasons::SeasonChannel::Unchanged;
+    client.put_date_season(date, record, channel, CLUSTER, RequestKey(6)).await.unwrap();
     client.set_ticket_types(date, vec![adult], CLUSTER, RequestKey(7)).await.unwrap();
 }
 
@@ -275,9 +278,9 @@ async fn reference_is_exported_and_erased_with_the_buyer() {
     let server = &Server::new();
     let season = Season::open(server).await;
     let mut renewals = Vec::new();
-    for (name, seat) in [("ann", 1), ("bo", 2)] {
+    for (name, seat, reference) in [("ann", 1, "customer 17"), ("bo", 2, "customer 18")] {
         let mut listed = subscriber(name, &[seat]);
-        listed["reference"] = json!("customer 17");
+        listed["reference"] = json!(reference);
         renewals.push(offer(&season, listed).await);
     }
     let [(ann, path), (bo, _)] = &renewals[..] else { panic!("two were offered") };
@@ -288,9 +291,11 @@ async fn reference_is_exported_and_erased_with_the_buyer() {
 
     check!(pay(server, bo, 100.0).await => 200);
     let app = &server.app;
-    let guest = app.inventory.order(booking_of_token(bo).unwrap()).await.unwrap().value.user;
-    let has_reference =
-        async || app.fresh_attributes(RenewalRecord::of(guest)).await.unwrap().has(REFERENCE);
+    let lead = booking_of_token(bo).unwrap();
+    let has_reference = async || {
+        let stored = app.inventory.subscription(lead).await.unwrap().value;
+        !stored.unwrap().reference.is_empty()
+    };
     assert!(has_reference().await);
     personal_data::expire(app, u64::MAX, &mut HashSet::new()).await.unwrap();
     assert!(!has_reference().await);

@@ -1,8 +1,7 @@
 //! Decides whether the amounts of an order list are for one ticket, one line or one order.
 //!
 //! `unitprice=`, `total=` and `ordertotal=` state it. Otherwise the header suggests it, and the amounts of the whole
-//! file confirm or correct that. A column that is mapped as `price=` leans towards one ticket, which is all that the
-//! mapping meant in 0.1.0.
+//! file confirm or correct that. A column that is mapped as `price=` leans towards one ticket.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -242,7 +242,7 @@ impl Run<'_> {
 
         let Some(seat) = operation.standing.state.first().copied() else {
             if goal.may_refuse && self.is_one_in(3) {
-                return Ok(lease.refuse(Vec::new()).await);
+                return Ok(lease.refuse(Vec::new(), rowlock_proto::ErrorCode::SeatTaken).await);
             }
             let offset =
                 u8::try_from(self.draw_below(SEATS_PER_REQUEST.into())).expect("few seats");

@@ -60,13 +60,16 @@ pub struct Standing {
     pub progressed_ms: u64,
     pub done: u32,
     pub total: u32,
-    /// The reason why the last attempt failed, or empty. It has no personal data.
+    /// The reason why the last attempt failed, or empty. At the end, it is the reason why the operation was refused or has
+    /// skipped a part. It has no personal data.
     pub failure: String,
     pub is_finished: bool,
     /// True if the operation has ended without a change.
     pub is_refused: bool,
     /// The phase and the cursor, and at the end the outcome.
     pub state: Vec<u8>,
+    /// True if only emails and the like are left. The operation is then not exclusive for the rest of its life.
+    pub frees_subject: bool,
 }
 
 impl Operation {
@@ -86,6 +89,8 @@ pub struct OperationFilter {
     pub subject: Option<u128>,
     pub organisation: Option<OrganisationId>,
     pub with_finished: bool,
+    /// Unless it is 0, also selects those that have ended with a `failure` since this time.
+    pub failed_since_ms: u64,
 }
 
 /// A page of operations in the order of their ids. Their goals and states are left out.

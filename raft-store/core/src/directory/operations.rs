@@ -36,6 +36,9 @@ use crate::request::require;
 
 /// Size of the open operations above which a new one is refused. Each replica has all of them in memory.
 const OPEN_BYTES_MAX: u64 = 32 << 20;
+/// The part of it that operations with a large goal leave free, so that imports and lists can't hold up a refund.
+const RESERVE_BYTES: u64 = 4 << 20;
+const SMALL_GOAL_BYTES_MAX: usize = 64 << 10;
 /// Size of the finished operations with an outcome above which the oldest are deleted.
 const FINISHED_BYTES_MAX: u64 = 8 << 20;
 /// The same for those without an outcome. They answer no repeat, and stay only for the servers that wait for their end.
@@ -103,7 +106,9 @@ impl Operations {
         let is_free = earlier.is_none_or(|earlier| earlier.standing.is_refused);
         let is_busy = new.is_exclusive && self.open_for(new.subject, new.id.slot()).is_some();
         require(is_free && !is_busy, ErrorCode::ConsumerFenced)?;
-        require(self.open_bytes + size(new) <= OPEN_BYTES_MAX, ErrorCode::Overloaded)?;
+
+        let reserve = if new.goal.len() > SMALL_GOAL_BYTES_MAX { RESERVE_BYTES } else { 0 };
+        require(self.open_bytes + size(new) + reserve <= OPEN_BYTES_MAX, ErrorCode::Overloaded)?;
 
         self.insert(new.clone());
         outbox.touch(RecordKey::Operation(new.id.0));

@@ -175,7 +175,8 @@ impl Context<'_> {
     }
 
     fn check_transfers_on(&self) -> Result<(), Refusal> {
-        if !self.event.attributes.has(TRANSFERS_OFF) || !self.outbox.rules().transfers_can_be_off() {
+        if !self.event.attributes.has(TRANSFERS_OFF) || !self.outbox.rules().transfers_can_be_off()
+        {
             return Ok(());
         }
 

@@ -10,6 +10,7 @@
 //! - A restore divided an order for several dates: the share of a lost part is refunded. A part whose lead has lost the
 //!   sale is left to an operator.
 //! - A restore kept a change of the buyer or the codes on only some dates: the others follow it.
+//! - A restore kept a refund or an exchange of the remaining dates on only some: the others get it too.
 //! - The server dies: a shard is marked as checked only at its end.
 
 use std::collections::BTreeSet;
@@ -132,6 +133,7 @@ async fn check_event(app: &App, event: EventId) -> Result<(), Error> {
             warn_of_missing_return(&purchase);
             Box::pin(correct_owners(app, &purchase)).await?;
             Box::pin(crate::orders::pending_changes::repair_if_divided(app, &purchase)).await?;
+            Box::pin(crate::orders::remaining_dates::finish_divided(app, &purchase)).await?;
         }
     }
     Ok(())
@@ -221,7 +223,7 @@ async fn correct_owners(app: &App, purchase: &Purchase) -> Result<(), Error> {
         let given = inventory.set_owner(id, customer, CLUSTER, request_key()).await?;
         if address.is_none() {
             // The customer has deleted their data, which did not reach this order.
-            inventory.set_buyer(id, None, customer).await?;
+            inventory.forget_buyer(id, customer).await?;
         }
         let mut rows = listings(&given.value, given.at.revision, &BTreeSet::new());
         rows.retain(|row| row.user == customer);

@@ -10,7 +10,8 @@
 //!   were checked on the earlier state.
 //! - Places are moved meanwhile: the purchase is read again until no booking is left behind.
 //! - A paused runner sends its commands late: a booking ignores a change whose epoch it has reached.
-//! - All bookings have followed, but the emails can't be queued: the request succeeds, and the operation stays open.
+//! - All bookings have followed, but the emails can't be queued: the request succeeds, and the operation stays open. Later
+//!   changes may then come first, so the emails describe the purchase as it is when they are written.
 
 use api_base::problem::Problem;
 use api_domain::purchase::{Plan, Purchase, PurchaseChange, part_key};

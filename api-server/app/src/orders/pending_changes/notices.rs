@@ -191,7 +191,7 @@ impl<'a> Changed<'a> {
         let needs_link = is_open_renewal(named) && (self.by != named.user || renews_link);
         match self.sold().next_back().or(needs_link.then_some(&named.booking)) {
             Some(subject) if is_outdated && has_recipient => {
-                notify::purchases::send_tickets(app, subject.id, self.key).await
+                notify::purchases::send_tickets(app, subject.id, self.key, recalls).await
             }
             Some(_) | None => Ok(()),
         }
@@ -206,7 +206,7 @@ impl<'a> Changed<'a> {
                     .and_then(|named| buyer_email(named))
                     .is_some_and(|now| Some(now) != self.old_address);
         match self.sold().next_back().filter(|_| is_outdated) {
-            Some(date) => notify::purchases::send_tickets(app, date.id, self.key).await,
+            Some(date) => notify::purchases::send_tickets(app, date.id, self.key, false).await,
             None => Ok(()),
         }
     }

@@ -5,9 +5,10 @@
 //! - The server crashes while the list is being stored: nobody gets an offer (see `operations/parts.rs`).
 //! - It crashes during a batch: the next runner finishes that batch's offers first, and checks only its other rows again.
 //! - The season ends or is deleted, or the deadline passes: the remaining rows are refused with that reason.
+//! - A subscriber of last season is erased while the list waits: their row is refused, so that nothing is stored again.
 //! - All rows are refused: the outcome still fits, since only the first ones have details.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use api_base::problem::Problem;
@@ -26,7 +27,7 @@ use super::{BATCH_MAX, NewRenewals, Sender, Terms, cart_of, check_season, offer_
 use crate::app::{App, Call};
 use crate::layout::Layout;
 use crate::operations::{self, Goal, Next, Origin, Run, Subject, parts};
-use crate::seasons::subscribers::{SubscribedPlace, Subscriber};
+use crate::seasons::subscribers::{SubscribedPlace, Subscriber, erased_rows};
 use crate::seasons::{Season, subject_of};
 
 /// The positions of this many refused rows take 140 of the 256 KiB of an outcome.
@@ -142,6 +143,11 @@ fn first_place(layout: &Layout, subscriber: &Subscriber) -> Option<SubscribedPla
     Some(SubscribedPlace::of(layout, place, String::new()))
 }
 
+fn was_erased() -> Problem {
+    let detail = "this subscriber's details were deleted on request; if they want a renewal, offer the row without its reference";
+    Problem::new(ErrorCode::BookingStateConflict, detail)
+}
+
 impl RenewalListResults {
     fn add_refused(&mut self, index: usize, problem: Problem, place: Option<SubscribedPlace>) {
         let code = problem.code();
@@ -206,13 +212,18 @@ impl OfferList {
         }
 
         let season = Season::read_if_exists(app, &self.season).await?;
-        let outcomes = Box::pin(self.offer_rows(sender, season.as_ref(), (list, &rows))).await?;
-        let layout = match &season {
-            Some(season) => Some(app.layout_of(season.next()).await?),
-            None => None,
-        };
+        let (mut layout, mut erased) = (None, BTreeSet::new());
+        if let Some(season) = &season {
+            layout = Some(app.layout_of(season.next()).await?);
+            erased = Box::pin(erased_rows(app, season, (list, &rows))).await?;
+        }
 
-        for (index, outcome) in rows.into_iter().zip(outcomes) {
+        rows.retain(|row| !erased.contains(row));
+        let outcomes = Box::pin(self.offer_rows(sender, season.as_ref(), (list, &rows))).await?;
+        let mut answers = BTreeMap::from_iter(rows.into_iter().zip(outcomes));
+        answers.extend(erased.into_iter().map(|row| (row, Err(was_erased()))));
+
+        for (index, outcome) in answers {
             match outcome {
                 Ok(true) => results.kept += 1,
                 Ok(false) => results.repeated += 1,

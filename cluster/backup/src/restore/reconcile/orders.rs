@@ -55,7 +55,7 @@ impl Reconciler<'_> {
             && self.ends_before(id.slot(), user.slot())
             && self.client.account(user).await?.value.deleted
         {
-            self.client.set_buyer(id, None, user).await?;
+            self.client.forget_buyer(id, user).await?;
             found.push(Finding::repaired("buyer-deleted", id, user));
         }
         let is_sold = order.state == BookingState::Confirmed;

@@ -174,17 +174,20 @@ fn finished_operation_goes_after_30_days_and_an_open_one_never() {
 fn full_table_refuses_new_operations_and_lets_the_open_ones_finish() {
     let mut world = World::new();
     let large = |subject| Operation { goal: vec![0; GOAL_BYTES_MAX], ..operation(subject, 1) };
-    for subject in 0..31 {
+    for subject in 0..27 {
         begin(&mut world, &large(subject)).unwrap();
     }
     assert_eq!(begin(&mut world, &large(31)), Err(ErrorCode::Overloaded));
+    assert_eq!(begin(&mut world, &operation(27, 1)), Ok(()), "large goals leave room for others");
 
     let state = vec![0; STATE_BYTES_MAX];
-    for subject in 0..31 {
+    for subject in 0..28 {
         let grown = Standing { state: state.clone(), ..open(2) };
         save(&mut world, &operation(subject, 1), 1, grown).unwrap();
     }
-    for subject in 0..31 {
+    assert_eq!(begin(&mut world, &operation(28, 1)), Err(ErrorCode::Overloaded));
+
+    for subject in 0..28 {
         save(&mut world, &operation(subject, 1), 2, finished(3)).unwrap();
     }
     assert_eq!(begin(&mut world, &large(31)), Ok(()));
