@@ -1,6 +1,6 @@
 //! Prepares changes of a date for the core's rules about seasons.
 //!
-//! Those rules need the season's record on the date, and the holds of its renewals there. A season of an earlier release
+//! These rules need the season's record on the date, and the holds of its renewals there. A season of an earlier release
 //! may lack both, so it gets them first. A change of several commands also asks beforehand whether the core would refuse
 //! one of them, since it must not stop halfway. The core has the last word.
 

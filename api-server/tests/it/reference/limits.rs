@@ -46,7 +46,10 @@ fn grouped(value: u64) -> String {
 
 fn expand(line: &str) -> String {
     let Some((before, rest)) = line.split_once('{') else { return line.to_owned() };
-    let (placeholder, after) = rest.split_once('}').unwrap();
+
+    // A brace before a slash ends a parameter of a route's path.
+    let mut braces = rest.match_indices('}').map(|(at, _)| (&rest[..at], &rest[at + 1..]));
+    let (placeholder, after) = braces.find(|(_, after)| !after.starts_with('/')).unwrap();
     let (path, name) = placeholder.split_once(' ').unwrap();
     let value = match path {
         "POST" => with_unit("BYTES", declared(placeholder).rules.body.bytes() as u64),
