@@ -1,0 +1,5 @@
+//! The typed records of seasons: their migration, and their deletion.
+
+mod migration;
+mod removal;
+mod subscriptions;
