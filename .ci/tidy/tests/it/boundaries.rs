@@ -69,6 +69,7 @@ fn use_cases_take_their_keys_from_the_router() {
         "moves/repair.rs",
         "app/restores.rs",
         "remaining_dates/restored.rs",
+        "seasons/subscriptions.rs",
         "webhooks/delivery.rs",
         "email_queue/",
         "notify/bookmarks.rs",

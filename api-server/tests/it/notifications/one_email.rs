@@ -322,7 +322,8 @@ async fn cancelled_date_names_no_amount_while_another_date_is_unreadable() {
     set_unreadable(server, Some(alice.booking(0)));
     server.send_emails_after(revision).await;
 
-    let cancelled = Part::parse(emails_to(server, ALICE).last().unwrap());
+    let mut sent = emails_to(server, ALICE).into_iter().map(|email| Part::parse(&email));
+    let cancelled = sent.find(|it| it.header("Subject").starts_with("Cancelled")).unwrap();
     check!(cancelled.text(TEXT) => has "Your order shows what you get back", lacks "You get $");
 }
 
