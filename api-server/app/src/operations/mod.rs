@@ -5,7 +5,7 @@
 //!                                       └─ the server dies ─> the server that tends the shard goes on
 //! ```
 //!
-//! Owns: beginning, running and awaiting operations. A use case supplies the steps, as a [`Goal`].
+//! Owns: beginning, running and awaiting operations. A use case supplies the steps, as a `Goal`.
 //! Must not: know any kind of operation.
 //!
 //! The code handles these failures:

@@ -96,7 +96,9 @@ async function ask(method, path, { body, table, as = "json", token: given } = {}
     if (method === "POST" && response.status < 500 && ![401, 408, 429].includes(response.status)) settled(path, text);
     if (!response.ok) throw new Problem(response.status, await response.json().catch(() => ({})));
     if (as === "blob") return await response.blob();
-    const answer = response.status === 204 || response.status === 202 ? null : await response.json();
+    // Status 202 has a body only if it names an operation or a payment.
+    const received = await response.text();
+    const answer = received === "" ? null : JSON.parse(received);
     if (/^\/(events|seasons)\//.test(path)) hallZone = answer?.timeZone ?? hallZone;
     return answer;
   } finally {
