@@ -157,6 +157,8 @@ async fn phone_offers_renewals_from_a_spreadsheet_and_says_who_gets_no_email() {
     desk.click("Offer the renewals").await;
     desk.see("Renewals offered: 2").await;
 
+    // The page moves up when the notice of the operation goes, so a tap before that could miss.
+    desk.until("the end of the notice", "document.querySelector('.operations').hidden").await;
     desk.click("Show the subscribers").await;
     desk.see("No email address").await;
     desk.click("Actions").await;
