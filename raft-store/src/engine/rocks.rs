@@ -245,6 +245,10 @@ fn space_options(
             let mut levels = [DBCompressionType::Lz4; LEVELS];
             levels[..UPPER_LEVELS].fill(DBCompressionType::None);
             options.set_compression_per_level(&levels);
+
+            // RocksDB fills the levels from the bottom, and gives the second entry to the first one in use. In a small
+            // store that level has all the data, which would stay uncompressed.
+            options.set_bottommost_compression_type(DBCompressionType::Lz4);
         }
     }
 

@@ -5,7 +5,8 @@ use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use rowlock_raft_store::engine::Engine;
+use rowlock_raft_store::engine::rocks::RocksEngine;
+use rowlock_raft_store::engine::{Batch, Engine};
 use rowlock_raft_store::keys::Space;
 use tempfile::TempDir;
 
@@ -45,6 +46,21 @@ fn a_new_log_file_reserves_no_space() {
         let taken = fs::metadata(log_file(dir.path())).unwrap().blocks() * BLOCK_BYTES;
         assert!(taken < 1 << 20, "{taken} bytes are taken");
     });
+}
+
+#[test]
+fn small_state_is_compressed() {
+    let dir = TempDir::new().unwrap();
+    let engine = RocksEngine::open(dir.path()).unwrap();
+    let description = "An evening of chamber music. ".repeat(20);
+    let mut batch = Batch::default();
+    for number in 0..100_u32 {
+        batch.put(Space::State, &number.to_be_bytes(), description.as_bytes());
+    }
+    engine.write(&batch).unwrap();
+
+    let stored_bytes = engine.compacted_bytes(Space::State).unwrap();
+    assert!(stored_bytes < 100 * description.len() as u64 / 4, "{stored_bytes} bytes are stored");
 }
 
 /// Runs the story in `dir`. Returns the replica, and the size of the write-ahead log when each entry was acknowledged.
