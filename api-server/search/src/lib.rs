@@ -15,6 +15,7 @@
 mod availability;
 mod cards;
 mod columns;
+mod files;
 mod find;
 mod geo;
 pub mod index;

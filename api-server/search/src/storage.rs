@@ -6,7 +6,6 @@ use std::path::Path;
 
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
-use tantivy::directory::MmapDirectory;
 use tantivy::directory::error::OpenReadError;
 use tantivy::index::{IndexSettings, IndexSortByField, Order, SegmentMeta};
 use tantivy::indexer::IndexWriterOptions;
@@ -17,6 +16,7 @@ use tantivy::{
     Term,
 };
 
+use crate::files::Files;
 use crate::schema::{VERSION, number};
 
 /// Memory for documents before they are written as a segment.
@@ -100,7 +100,7 @@ impl Storage {
                 make()?;
             }
         }
-        let directory = MmapDirectory::open(dir).context("open the directory of the index")?;
+        let directory = Files::open(dir).context("open the directory of the index")?;
         let index = Index::builder().schema(schema.clone()).settings(settings());
         let index = index.open_or_create(directory).context("create the search index on disk")?;
         Ok(Self::of(index, identity, true)?)
@@ -112,7 +112,7 @@ impl Storage {
         schema: &Schema,
         identity: &Identity,
     ) -> Result<Option<Self>, Unusable> {
-        let directory = MmapDirectory::open(dir).map_err(TantivyError::from)?;
+        let directory = Files::open(dir)?;
         if !Index::exists(&directory).map_err(TantivyError::from)? {
             return Ok(None);
         }

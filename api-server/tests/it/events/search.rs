@@ -372,22 +372,17 @@ async fn damaged_index_is_rebuilt() {
         let all = std::fs::read_dir(dir.path()).unwrap().map(|entry| entry.unwrap().path());
         all.filter(|path| path.to_string_lossy().ends_with(ending)).collect()
     };
-    // A merge thread of the last server may still have the file mapped, and would crash if it changed in place.
-    let replace = |path: &Path, bytes: &[u8]| {
-        std::fs::remove_file(path).unwrap();
-        std::fs::write(path, bytes).unwrap();
-    };
     let flip = |path: &Path| {
         let mut bytes = std::fs::read(path).unwrap();
         let middle = bytes.len() / 2;
         bytes[middle] ^= 0xff;
-        replace(path, &bytes);
+        std::fs::write(path, bytes).unwrap();
     };
     let damages: [&dyn Fn(); 4] = [
         &|| files(".fast").iter().for_each(|path| flip(path)),
         &|| files(".idx").iter().for_each(|path| std::fs::remove_file(path).unwrap()),
         &|| files("meta.json").iter().for_each(|path| std::fs::write(path, "{").unwrap()),
-        &|| files(".store").iter().for_each(|path| replace(path, b"")),
+        &|| files(".store").iter().for_each(|path| std::fs::write(path, "").unwrap()),
     ];
     for damage in damages {
         damage();

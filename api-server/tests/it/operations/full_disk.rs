@@ -83,6 +83,28 @@ async fn deleted_index_is_rebuilt_while_the_server_stays_ready() {
     assert_eq!(count_found(&restarted, "").await, 2);
 }
 
+#[tokio::test]
+async fn server_keeps_searching_when_the_files_of_its_index_are_emptied() {
+    let (cluster, dir) = (Cluster::new(), tempfile::tempdir().unwrap());
+    let event = store_index(&cluster, dir.path()).await;
+    let server = Server::on_disk(&cluster, dir.path());
+    server.until_ready().await;
+
+    // An interrupted copy empties files in place. A running commit may have deleted one since it was listed.
+    for entry in fs::read_dir(dir.path()).unwrap() {
+        if let Ok(file) = fs::File::options().write(true).open(entry.unwrap().path()) {
+            file.set_len(0).unwrap();
+        }
+    }
+    assert_eq!(count_found(&server, "world").await, 1);
+
+    http!(server, "organiser" PATCH "/events/{event}" {"name": "Dolphins"} => 200);
+    server.until_found("q=dolphins", 1).await;
+    server.end().await;
+
+    Server::on_disk(&cluster, dir.path()).until_found("q=dolphins", 1).await;
+}
+
 #[test]
 fn progress_of_a_feed_from_before_the_loss_is_not_stored() {
     let (dir, shard) = (tempfile::tempdir().unwrap(), ShardId(0));
