@@ -5,6 +5,7 @@
 //! - One date would be refused: all are checked first, and none changes.
 //! - The change outlasts the request: the answer counts the remaining dates. A request for the same change, under any key,
 //!   waits for that operation instead of beginning another.
+//! - That request comes after the end: it still names the dates that were left out, and lack the plan.
 //! - A date has the edited plan already: it is compared without the renames, so no row is renamed twice.
 //! - The hall has the labels of the edited plan already: renames are refused, unless they repeat its latest change.
 //! - A date has a plan of its own: it stays as it is, since the hall's plan would undo that date's changes.
@@ -14,11 +15,12 @@ use std::time::Duration;
 
 use api_base::problem::{Problem, is_outage};
 use api_base::time;
+use api_base::timing::Timing;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use rowlock_client::operations::{Operation, OperationFilter, OperationId};
 use rowlock_client::plan::change::{DateComparison, PlanChange};
-use rowlock_client::types::{Event, EventState, OrganisationId, VenueEntry, VenueId};
+use rowlock_client::types::{Event, EventId, EventState, OrganisationId, VenueEntry, VenueId};
 use rowlock_client::{Answered, Error};
 use rowlock_facts::hall_changes;
 use rowlock_facts::hall_operation::{self, Conflict, Context, Outcome, Reach, State, Step};
@@ -250,6 +252,14 @@ pub struct Progress {
     pub left_out: Vec<(String, Problem)>,
 }
 
+impl Progress {
+    fn of_finished(outcome: &Outcome) -> Self {
+        let left_out =
+            outcome.left_out.iter().filter_map(|it| Some((it.event_id.clone()?, problem_of(it))));
+        Self { remaining: 0, left_out: left_out.collect() }
+    }
+}
+
 /// Changes the hall and its dates, or waits for the operation that does so.
 pub async fn change(
     call: &Call,
@@ -269,9 +279,9 @@ pub async fn change(
         };
         follow(app, Subject::from(hall).operation_of(key), joining).await?
     } else if app.is_replay() {
-        Progress::default()
+        Box::pin(finished_before(call, hall, fingerprint, &[])).await?
     } else {
-        Box::pin(begin(call, hall, &edit)).await?
+        Box::pin(begin(call, hall, &edit, fingerprint)).await?
     };
 
     let at = app
@@ -306,7 +316,45 @@ async fn begun_under(
     Ok(same.map(|operation| operation.key))
 }
 
-async fn begin(call: &Call, hall: VenueId, edit: &Arc<Edit>) -> Result<Progress, Problem> {
+/// Answers a request whose change another one has made. The dates that are `done` have got the plan since.
+async fn finished_before(
+    call: &Call,
+    hall: VenueId,
+    fingerprint: u64,
+    done: &[EventId],
+) -> Result<Progress, Problem> {
+    let app = &call.app;
+    if !operations::is_available(app, hall.slot()).await? {
+        return Ok(Progress::default());
+    }
+
+    let filter =
+        OperationFilter { subject: Some(hall.0), with_finished: true, ..Default::default() };
+    let all = app.inventory.operations(app.inventory.shard_of(hall.slot()), &filter).await?;
+    let same = all.iter().filter(|it| {
+        it.kind == hall_operation::KIND && it.fingerprint == fingerprint && !it.is_open()
+    });
+    let Some(key) = same.max_by_key(|it| it.finished_ms).map(|it| it.key) else {
+        return Ok(Progress::default());
+    };
+
+    let outcome = operations::earlier::<ChangeHallPlan>(app, hall.into(), key, fingerprint).await?;
+    let mut progress = Progress::of_finished(&outcome.unwrap_or_default());
+
+    // An operator's change also reaches the dates of other organisations.
+    let managed = managed_events(call, hall).await?;
+    progress.left_out.retain(|(id, _)| {
+        id.parse::<EventId>().is_ok_and(|id| managed.contains(&id) && !done.contains(&id))
+    });
+    Ok(progress)
+}
+
+async fn begin(
+    call: &Call,
+    hall: VenueId,
+    edit: &Arc<Edit>,
+    fingerprint: u64,
+) -> Result<Progress, Problem> {
     let app = &call.app;
 
     // Dates that another change has reached would look as if they had plans of their own.
@@ -314,7 +362,9 @@ async fn begin(call: &Call, hall: VenueId, edit: &Arc<Edit>) -> Result<Progress,
     let entry = app.inventory.venue(hall).await?.value;
     let found = Box::pin(survey(call, &entry, edit, drop)).await?;
     if found.count_remaining() == 0 && found.current.map == edit.plan.map {
-        return Ok(Progress::default());
+        let done = found.dates.iter().filter(|(_, outcome)| matches!(outcome, DateOutcome::Done));
+        let done = Vec::from_iter(done.map(|(event, _)| event.id));
+        return Box::pin(finished_before(call, hall, fingerprint, &done)).await;
     }
 
     let mut dates = Vec::new();
@@ -352,7 +402,8 @@ async fn follow<F>(
 where
     F: Future<Output = Result<Outcome, Problem>> + Send + 'static,
 {
-    let Ok(ended) = timeout(WAIT_MAX, app.spawn(work)).await else {
+    let task = app.spawn(|app| Timing::current().scope(work(app)));
+    let Ok(ended) = timeout(WAIT_MAX, task).await else {
         let found = app.inventory.operation(id).await.ok().and_then(|found| found.value);
         let Operation { standing, .. } = found.ok_or(Error::Unknown)?;
         let remaining = standing.total.saturating_sub(standing.done).max(1) as usize;
@@ -367,10 +418,7 @@ where
             None => problem,
         });
     }
-
-    let left_out =
-        outcome.left_out.iter().filter_map(|it| Some((it.event_id.clone()?, problem_of(it))));
-    Ok(Progress { remaining: 0, left_out: left_out.collect() })
+    Ok(Progress::of_finished(&outcome))
 }
 
 fn problem_of(conflict: &Conflict) -> Problem {

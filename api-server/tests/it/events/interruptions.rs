@@ -304,6 +304,59 @@ async fn date_whose_cancellation_begins_after_the_decision_is_named_and_keeps_it
 }
 
 #[tokio::test]
+async fn date_that_is_cancelled_during_a_change_of_plan_is_named_also_after_its_end() {
+    let first = Hall::with_dates(2).await;
+    let mut named = 0;
+    for commands in 1.. {
+        let hall = first.interrupted(commands, Hall::remove_seat).await;
+        if hall.capacity().await == 5 {
+            break;
+        }
+        let (other, last) = (hall.server.sibling(), &hall.dates[1]);
+        let has_begun = !hall.blocked_counts().await.starts_with(&[0]);
+        let has_plan =
+            !other.cluster.removed_seats(last.parse().unwrap()).await.unwrap().is_empty();
+        if !has_begun || has_plan {
+            continue;
+        }
+        http!(other, "organiser" POST "/events/{last}/cancel" => success);
+
+        // The first request joins the change. The second comes after its end, as from a program that polls.
+        hall.server.stop_after(u64::MAX);
+        for _ in 0..2 {
+            http!(hall.server, "organiser" PUT ("/venues/{}/seat-map", hall.id) with plan(1)
+                => 200, .leftOut[*].eventId == [last], .leftOut[0].refusal.code == "event-state-conflict");
+        }
+        named += 1;
+    }
+    assert!(named > 2, "the date must be cancelled before and after its change is prepared");
+}
+
+#[tokio::test]
+async fn date_that_was_left_out_is_named_until_it_has_the_plan() {
+    let hall = Hall::with_dates(2).await;
+    let has_reserved = async |it: &Hall| it.blocked_counts().await == [1, 1];
+    let has_changed_first = async |it: &Hall| {
+        let first = it.dates[0].parse().unwrap();
+        has_reserved(it).await && !it.server.cluster.removed_seats(first).await.unwrap().is_empty()
+    };
+    let hall = hall.interrupted_once(Hall::remove_seat, has_changed_first).await;
+    let (other, last) = (hall.server.sibling(), &hall.dates[1]);
+    http!(other, "organiser" POST "/events/{last}/cancel" {"graceSeconds": 600} => 200);
+
+    // The repeat of the request that has joined the change has no operation of its own.
+    hall.server.stop_after(u64::MAX);
+    let (server, path) = (&hall.server, format!("/venues/{}/seat-map", hall.id));
+    for name in ["joins", "joins", "comes-later"] {
+        http!(server, "organiser" PUT "{path}" key name with plan(1) => 200, .leftOut[*].eventId == [last]);
+    }
+
+    http!(server, "organiser" POST "/events/{last}/uncancel" => success);
+    http!(server, "organiser" PUT "/events/{last}/seat-map" with plan(1) => 200);
+    http!(server, "organiser" PUT "{path}" with plan(1) => 200, .remaining == 0, lacks "leftOut");
+}
+
+#[tokio::test]
 async fn event_and_address_that_come_during_a_change_of_plan_both_keep_the_new_plan() {
     let hall = Hall::with_dates(2).await;
     let grow = async |it: &Hall| it.put_plan(plan(3)).await;

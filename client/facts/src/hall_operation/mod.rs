@@ -9,8 +9,8 @@
 //! The code handles these failures:
 //! - A seat that the plan removes, or moves to another category, is about to be sold: it is blocked before the decision.
 //! - The runner dies within a date's change: the date's old and new map were stored before, so no label is swapped twice.
-//! - A date refuses after the decision, because its standing places were sold or its cancellation has begun: it keeps its
-//!   plan, and the outcome names it.
+//! - A date refuses after the decision, because its standing places were sold, or it is cancelled or about to be: it keeps
+//!   its plan, and the outcome names it.
 //! - An event is created in the hall meanwhile: the events are listed again before and after the hall changes. An event
 //!   that is too late for both finds the new plan when its creator calls [`catch_up`].
 //! - The hall is edited meanwhile: that is an operation with the same subject, so the two take turns.
@@ -233,6 +233,11 @@ fn unmatched(errors: &PlanErrors) -> Error {
 
 fn changed_separately() -> Error {
     refusal(ErrorCode::SeatMapChanged, "the event's plan was changed separately")
+}
+
+fn closed() -> Error {
+    let detail = "the event is cancelled or over, so its plan can't change";
+    refusal(ErrorCode::EventStateConflict, detail)
 }
 
 impl Goal {
@@ -568,6 +573,7 @@ impl Date<'_> {
                 return Ok(None);
             }
             Checked::OwnPlan if self.is_named => return Err(changed_separately()),
+            Checked::Closed if self.is_named => return Err(closed()),
             Checked::OwnPlan | Checked::Closed => return Ok(None),
             Checked::Unmatched(errors) => return Err(unmatched(&errors)),
             Checked::Previewed(_, preview) => preview,
@@ -607,7 +613,7 @@ impl Date<'_> {
                 Checked::Previewed(_, preview) if date.spec.map.0 == from => {
                     Box::pin(client.change_plan(&preview, user, RequestKey(key))).await?;
                 }
-                Checked::Closed => return Ok(()),
+                Checked::Closed => return Err(closed()),
                 Checked::Previewed(..)
                 | Checked::Done
                 | Checked::OwnPlan
