@@ -32,7 +32,7 @@ use crate::money::bill::Bill;
 use crate::seasons::cards;
 use crate::seasons::cards::SeasonCards;
 use crate::seasons::holds::{is_open_renewal, offered_terms};
-use crate::seasons::records::subscription;
+use crate::seasons::records::{offer_email, subscription};
 use crate::seasons::singles;
 use crate::tickets::printed::Printer;
 use crate::tickets::season_cards;
@@ -572,6 +572,11 @@ pub(super) async fn write_offer(
     to: String,
     news: Option<News>,
 ) -> Result<Option<Email>, Error> {
+    // The mark precedes the reading of the terms, so a cancellation that those lack gets an email of its own.
+    if !is_open_renewal(lead) || !Box::pin(offer_email::begin(app, lead)).await? {
+        return Ok(None);
+    }
+
     // The feed reports a renewal with its first date. Nobody is told of it before the others are held too.
     let terms = Box::pin(offered_terms(app, lead)).await;
     let terms = terms.map_err(|problem| unavailable(problem.code().as_str()))?;

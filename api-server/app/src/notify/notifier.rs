@@ -140,6 +140,9 @@ impl Notifier {
         for (skipped, revision) in batch.passed_over {
             parts.push((revision, self.notify_passed_over(skipped).boxed()));
         }
+        for (event, revision) in batch.cancellations {
+            parts.push((revision, self.notify_lost_date(event).boxed()));
+        }
 
         // The parts begin in the order of the feed, so that one revision says how far a stopped batch has got.
         parts.sort_by_key(|(revision, _)| *revision);
@@ -185,6 +188,7 @@ impl Notifier {
         // A stop during the reads must find the whole batch unfinished.
         let mut unfinished = Vec::from_iter(batch.bookings.values().map(|cause| cause.revision));
         unfinished.extend(batch.plans.values().chain(batch.passed_over.values()));
+        unfinished.extend(batch.cancellations.values());
         unfinished.extend(batch.reschedules.values().map(|reschedule| reschedule.revision));
         self.lock_sent_keys().unfinished = unfinished;
 

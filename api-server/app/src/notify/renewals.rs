@@ -1,26 +1,35 @@
-//! Emails about a renewal that follow its offer: reminders, changes and the lapse.
+//! Emails about a renewal that follow its offer: reminders, changes and its end.
 //!
-//! No change in the feed causes them, so they wait in the queue, and are written when they are sent. Their JSON is stored:
-//! names may be added, but never changed.
+//! An operation, the upkeep of renewals or a cancellation in the feed queues them, and they are written when they are sent.
+//! Their JSON is stored: names may be added, but never changed.
 
 use api_base::email::Email;
 use api_base::problem::Problem;
 use api_domain::owner::{StoredOrder, buyer_email};
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use rowlock_client::Error;
+use rowlock_client::seasons::SeasonHoldFilter;
 use rowlock_client::types::{BookingId, BookingState, Event, EventId, EventState};
+use rowlock_facts::attributes::keys::event::SEASONS;
+use rowlock_proto::shard::hash64;
 
 use super::notice::{Queued, Written, attributes_of, read_order, read_printer, write_offer};
-use super::templates::{lapse_email, too_few_dates_email};
+use super::templates::{deleted_season_email, lapse_email, too_few_dates_email, withdrawal_email};
 pub(crate) use super::trigger::News;
+use super::{Notifier, Transport, none_if_missing, unavailable};
 use crate::access::sold_by;
 use crate::app::App;
+use crate::auth::emails;
 use crate::brand::language::order_language;
 use crate::delivery::email_budget::seller_of;
 use crate::delivery::email_queue::{Job, Priority};
+use crate::operations;
 use crate::seasons::holds::{Unpaid, is_open_renewal, places, unpaid_page};
-use crate::seasons::records::subscription;
+use crate::seasons::records::{offer_email, subscription};
 use crate::seasons::renewal_terms::own_concession;
 use crate::seasons::{Season, concessions};
+use crate::tickets::printed::Printer;
 
 /// Renewals that one attempt of a mailing reads. Other entries of the queue wait meanwhile.
 const PAGE_BOOKINGS: u32 = 32;
@@ -52,10 +61,101 @@ pub(crate) async fn queue_for_all(app: &App, season: &Season, news: News) -> Res
     let Some((event, _)) = season.renewals.filter(|_| app.mailer.is_configured()) else {
         return Ok(());
     };
+    queue_mailing(app, (event, &season.id), news).await
+}
 
-    let json = Queued::Renewals { event, season: season.id.clone(), news, after: 0 }.json();
-    let job = Job::notice(&news.dedup_key(&season.id), Priority::Bulk, event, json);
+async fn queue_mailing(
+    app: &App,
+    (event, season): (EventId, &str),
+    news: News,
+) -> Result<(), Problem> {
+    let json = Queued::Renewals { event, season: season.to_owned(), news, after: 0 }.json();
+    let job = Job::notice(&news.dedup_key(season), Priority::Bulk, event, json);
     app.email_queue.enqueue(&app.inventory, job).await
+}
+
+impl Notifier {
+    /// Queues a mailing to the open renewals that have lost a cancelled event. It reads no other date, since the emails
+    /// to the event's buyers would wait for that date's shard too.
+    pub(super) async fn notify_lost_date(&self, event: EventId) -> Result<(), Error> {
+        let news = News::Changed { nonce: hash64(&event.0.to_be_bytes()), has_lost_date: true };
+        let name = news.dedup_key(event);
+        if !matches!(self.transport, Transport::Email) || self.was_sent(&name) {
+            return Ok(());
+        }
+
+        let seasons = match self.app.fresh_attributes(event).await {
+            Err(Error::Refused(_)) => Vec::new(),
+            stored => stored?.ids(SEASONS)?,
+        };
+        for season in &seasons {
+            let queued = Box::pin(queue_mailing(&self.app, (event, season), news)).await;
+            queued.map_err(|problem| unavailable(problem.code().as_str()))?;
+        }
+        self.lock_sent_keys().insert(name);
+        Ok(())
+    }
+}
+
+impl App {
+    /// Tells a subscriber that staff have ended their renewal, or its whole season, unless they never got the offer. It is
+    /// a method because `seasons` can't import this module.
+    pub(crate) fn announce_withdrawal(
+        &self,
+        lead: BookingId,
+        with_season: bool,
+    ) -> BoxFuture<'_, Result<(), Problem>> {
+        let announcing = async move {
+            let lead = self.inventory.order(lead).await?.value;
+            let can_write = self.mailer.is_configured() && buyer_email(&lead).is_some();
+            if !can_write || !offer_email::withdraw(self, &lead).await? {
+                return Ok(());
+            }
+
+            let news = News::Withdrawn { with_season };
+            if operations::is_available(self, lead.id.slot()).await? {
+                return queue(self, &lead, news).await;
+            }
+
+            // Before version 5, a server that can't read this news may take over the queue.
+            let (id, date) = (lead.id, lead.event);
+            emails::deliver(self, move |app| send_at_once(app, id, date, news)).await
+        };
+        announcing.boxed()
+    }
+}
+
+async fn send_at_once(app: App, lead: BookingId, date: EventId, news: News) -> Result<(), Problem> {
+    // The queue charges the budget for a complete email.
+    let mut is_admitted = true;
+    let written = Box::pin(write(&app, (lead, news), &mut is_admitted)).await?;
+    let Written::Email(email) = written else { return Ok(()) };
+
+    let seller = seller_of(&*app.cached_event(date).await?);
+    app.email_queue.submit_for(&app.inventory, Some(seller), *email).await
+}
+
+/// Returns a page of the renewals that had a cancelled date as one of their further dates, and the start of the next page.
+async fn leads_that_held(
+    app: &App,
+    (date, season): (EventId, &str),
+    after: u32,
+) -> Result<(Vec<StoredOrder>, Option<u32>), Error> {
+    let filter = SeasonHoldFilter { season: season.to_owned(), ..SeasonHoldFilter::default() };
+    let (parts, next) =
+        app.inventory.season_holds(date, &filter, after, PAGE_BOOKINGS).await?.value;
+
+    let mut leads = Vec::new();
+    for found in &parts {
+        let part = &found.order;
+        let record = part.ledger.season.as_deref().filter(|record| record.renewal);
+        if let Some(lead) = record.and_then(|record| record.lead)
+            && !part.state.was_sold()
+        {
+            leads.extend(none_if_missing(app.inventory.order(lead).await)?);
+        }
+    }
+    Ok((leads, next))
 }
 
 /// Queues the emails of one page of a mailing. Returns the start of the next page.
@@ -65,8 +165,11 @@ pub(super) async fn queue_page(
     news: News,
     after: u32,
 ) -> Result<Option<u32>, Problem> {
-    let (mut leads, next) =
-        unpaid_page(app, (season, event), Unpaid::Leads, (after, PAGE_BOOKINGS)).await?;
+    let (mut leads, next) = if matches!(news, News::Changed { has_lost_date: true, .. }) {
+        Box::pin(leads_that_held(app, (event, season), after)).await?
+    } else {
+        unpaid_page(app, (season, event), Unpaid::Leads, (after, PAGE_BOOKINGS)).await?
+    };
     leads.retain(is_open_renewal);
 
     for lead in &leads {
@@ -109,6 +212,10 @@ async fn still_applies(
     news: News,
 ) -> Result<bool, Error> {
     Ok(match news {
+        // An offer that has yet to be written will lack the date anyway.
+        News::Changed { has_lost_date: true, .. } => {
+            is_open_renewal(lead) && offer_email::was_sent(app, lead).await?
+        }
         News::Reminder { .. } | News::Changed { .. } => is_open_renewal(lead),
         News::Repriced { categories, concessions, .. } => {
             is_open_renewal(lead)
@@ -120,8 +227,21 @@ async fn still_applies(
                 || (lead.state == BookingState::Released && event.state == EventState::Cancelled);
             lead.expires_ms == deadline_ms && was_unanswered
         }
-        News::TooFewDates => !lead.state.was_sold(),
+        News::TooFewDates | News::Withdrawn { .. } => !lead.state.was_sold(),
     })
+}
+
+type Template = fn(&App, String, (&StoredOrder, &Printer)) -> Email;
+
+/// Returns `None` if the renewal goes on, so that the email is its offer.
+fn template_of_end(news: News) -> Option<Template> {
+    match news {
+        News::Reminder { .. } | News::Changed { .. } | News::Repriced { .. } => None,
+        News::Lapsed { .. } => Some(lapse_email),
+        News::TooFewDates => Some(too_few_dates_email),
+        News::Withdrawn { with_season: false } => Some(withdrawal_email),
+        News::Withdrawn { with_season: true } => Some(deleted_season_email),
+    }
 }
 
 /// Charges the seller's budget unless `is_admitted`, and writes the email if it still applies.
@@ -143,8 +263,7 @@ pub(super) async fn write(
         return Ok(Written::OverBudget);
     }
 
-    let email = if matches!(news, News::Lapsed { .. } | News::TooFewDates) {
-        let write = if news == News::TooFewDates { too_few_dates_email } else { lapse_email };
+    let email = if let Some(write) = template_of_end(news) {
         let printer = read_printer(app, &lead, event.clone()).await?;
         let language = order_language(app, &event, &lead, attributes_of(&lead)).await;
         Some(language.sync_scope(|| write(app, to, (&lead, &printer))))

@@ -25,6 +25,8 @@ use super::people::Person;
 use super::ticket_change::TicketChange;
 use crate::seasons::holds::is_open_renewal;
 
+/// The command that cancels an event, at once or at the end of its grace period.
+const CANCEL_COMMAND: &str = "cancel-event";
 /// A promised refund that is paid later than this gets an email of its own, since the buyer may be waiting for it.
 const PROMPT_REFUND_MS_MAX: u64 = DAY_MS;
 
@@ -72,9 +74,11 @@ pub enum News {
     Reminder {
         nonce: u64,
     },
-    /// Staff have changed the renewal's places, prices or deadline.
+    /// Staff have changed the renewal's places, prices or deadline, or have cancelled one of its further dates.
     Changed {
         nonce: u64,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        has_lost_date: bool,
     },
     /// The season has other prices, which concerns the renewals that have none of their own.
     Repriced {
@@ -90,9 +94,17 @@ pub enum News {
     },
     /// The renewal has ended, since cancellations have left its season fewer than two dates.
     TooFewDates,
+    /// Staff have ended the renewal. Only stored from cluster version 5 on.
+    Withdrawn {
+        with_season: bool,
+    },
 }
 
 impl News {
+    pub(crate) const fn of_change(nonce: u64) -> Self {
+        Self::Changed { nonce, has_lost_date: false }
+    }
+
     /// Categories from the 64th on share a bit.
     pub(crate) fn category_bit(category: u32) -> u64 {
         1 << category.min(u64::BITS - 1)
@@ -102,10 +114,11 @@ impl News {
     pub(super) fn dedup_key(self, subject: impl Display) -> String {
         let (kind, number) = match self {
             Self::Reminder { nonce } => ("reminder", nonce),
-            Self::Changed { nonce } => ("changed", nonce),
+            Self::Changed { nonce, .. } => ("changed", nonce),
             Self::Repriced { nonce, .. } => ("repriced", nonce),
             Self::Lapsed { deadline_ms } => ("lapsed", deadline_ms),
             Self::TooFewDates => ("ended", 0),
+            Self::Withdrawn { .. } => ("withdrawn", 0),
         };
         format!("offer-{kind}-{subject}-{number:016x}")
     }
@@ -140,6 +153,8 @@ pub struct Batch {
     pub reschedules: BTreeMap<EventId, Reschedule>,
     /// Events with a new plan, and the revision of the last change.
     pub(super) plans: BTreeMap<EventId, u64>,
+    /// Cancelled events, which open renewals may have had, and the revision of that change.
+    pub(super) cancellations: BTreeMap<EventId, u64>,
     /// Waitlist entries that were passed over, and the revision of that change.
     pub(super) passed_over: BTreeMap<PassedOver, u64>,
 }
@@ -194,6 +209,11 @@ impl Batch {
             {
                 batch.plans.insert(event, change.revision);
             }
+            if let ChangeKind::EventChanged { event, .. } = change.kind
+                && change.command == CANCEL_COMMAND
+            {
+                batch.cancellations.insert(event, change.revision);
+            }
             if !TicketChange::is_renewal(change)
                 && let Some((booking, trigger)) = booking_trigger(change)
             {
@@ -227,6 +247,7 @@ impl Batch {
         self.bookings.is_empty()
             && self.reschedules.is_empty()
             && self.plans.is_empty()
+            && self.cancellations.is_empty()
             && self.passed_over.is_empty()
     }
 }

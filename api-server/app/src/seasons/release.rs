@@ -1,4 +1,4 @@
-//! Releases all dates of an unpaid season ticket, as when a renewal is declined or withdrawn.
+//! Releases all dates of an unpaid season ticket, as when a renewal is declined or withdrawn. A withdrawal is emailed.
 //!
 //! The code handles these failures:
 //! - The server crashes after the lead: the operation releases the other dates.
@@ -6,8 +6,6 @@
 //! - The renewal has moved from a cancelled date: its new lead is released. A move that has yet to begin finds the mark.
 
 use api_base::problem::Problem;
-use futures_util::FutureExt as _;
-use futures_util::future::BoxFuture;
 use rowlock_client::types::{BookingId, BookingState, OrganisationId};
 use rowlock_client::{CLUSTER, Error, Position, Refusal};
 use rowlock_proto::ErrorCode;
@@ -15,9 +13,9 @@ use serde::{Deserialize, Serialize};
 
 use super::holds::{self, SeasonTicket};
 use super::records::subscription;
-use super::renewal_moves;
-use crate::app::Call;
-use crate::operations::{self, Goal, Next, Origin, Run, Subject};
+use super::{renewal_moves, unless_refused};
+use crate::app::{App, Call};
+use crate::operations::{self, Origin, Run, ShortChange, Subject};
 
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct ReleaseSeasonTicket {
@@ -65,35 +63,49 @@ impl ReleaseSeasonTicket {
         let parts = Box::pin(holds::part_ids(app, &ticket)).await?;
         holds::release_parts(app, request, &parts).await
     }
+
+    async fn tell_subscriber(&self, app: &App) -> Result<(), Problem> {
+        let id = BookingId(self.lead);
+
+        // Until the upgrade is finalised, only the request's repeat can make up for a lost email, and it finds nothing open.
+        if self.is_by_link || (!self.was_open && operations::is_available(app, id.slot()).await?) {
+            return Ok(());
+        }
+
+        let lead = app.inventory.order(id).await?.value;
+        let Some(record) = lead.ledger.season.as_deref().filter(|it| it.renewal) else {
+            return Ok(());
+        };
+
+        // If the renewal has moved, the release of its new lead sends the email.
+        if Box::pin(holds::was_withdrawn(app, &lead, record)).await?
+            && Box::pin(renewal_moves::successor(app, &lead)).await?.is_none()
+        {
+            app.announce_withdrawal(id, false).await?;
+        }
+        Ok(())
+    }
 }
 
-impl Goal for ReleaseSeasonTicket {
-    const KIND: &'static str = "release-season-ticket";
-    type State = ();
-    type Outcome = ();
+impl ShortChange for ReleaseSeasonTicket {
+    const NAME: &'static str = "release-season-ticket";
+    const IS_EXCLUSIVE: bool = true;
 
-    fn subject(&self) -> Subject {
+    fn record(&self) -> Subject {
         BookingId(self.lead).into()
     }
 
-    fn organisation(&self) -> Option<OrganisationId> {
+    fn desk(&self) -> Option<OrganisationId> {
         self.organisation.map(OrganisationId)
     }
 
-    fn waits_for_upgrade(&self) -> bool {
-        false
+    async fn change(&self, run: &Run) -> Result<(), Problem> {
+        Box::pin(self.release(run)).await
     }
 
-    fn advance<'a>(
-        &'a self,
-        (): &'a mut (),
-        run: &'a Run,
-    ) -> BoxFuture<'a, Result<Next<()>, Problem>> {
-        let step = async move {
-            let released = Box::pin(self.release(run)).await;
-            released.map(Next::Finished).or_else(Next::refused_unless_outage)
-        };
-        step.boxed()
+    async fn announce(&self, run: &Run) -> Result<(), Problem> {
+        let app = &run.app.without_record();
+        unless_refused(Box::pin(self.tell_subscriber(app)).await).map(drop)
     }
 }
 

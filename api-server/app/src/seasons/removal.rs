@@ -1,12 +1,13 @@
 //! Deletes a season of which nothing was sold.
 //!
 //! ```text
-//!   New ──> Closed ──> Releasing ──> Emptied ──> deleted
+//!   New ──> Closed ──> Announcing ──> Releasing ──> Emptied ──> deleted
 //!              └──> Abandoned ──> refused
 //! ```
 //!
 //! The code handles these failures:
-//! - The server crashes: the operation goes on.
+//! - The server crashes: the operation goes on. It queues the subscribers' emails before it releases their renewals, which
+//!   then look like declined ones.
 //! - A buyer wants to hold or pay meanwhile: the season is closed on every date first, so the core refuses that.
 //! - A payment began just before: the search finds it before any hold is released, and the season opens again.
 //! - A runner is paused while another gives up: it releases nothing, since that needs the stored decision.
@@ -24,9 +25,10 @@ use rowlock_facts::attributes::names::SeasonList;
 use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 
+use super::holds::{self, Unpaid};
 use super::records::{dates, facts, migration};
 use super::subscribers::PAGE_BOOKINGS;
-use super::{Season, leftovers, subject_of, unless_refused};
+use super::{CONCURRENT_RENEWALS_MAX, Season, leftovers, subject_of, unless_refused};
 use crate::app::{App, Call};
 use crate::operations::{self, Goal, Next, Origin, Run, StoredRefusal, Subject};
 
@@ -142,16 +144,21 @@ pub(crate) enum Phase {
     #[default]
     New,
     Closed,
+    /// Each open renewal has one hold on this date. Those up to the number `after` have their emails.
+    Announcing {
+        date: u128,
+        after: u32,
+    },
     Releasing,
     Emptied,
     Abandoned(StoredRefusal),
 }
 
 impl Phase {
-    /// Returns this phase, or gives up if the step before it has found a payment.
-    fn unless_refused(self, step: Result<(), Problem>) -> Result<Self, Problem> {
+    /// Returns the phase after a step, or gives up if that has found a payment.
+    fn unless_refused(step: Result<Self, Problem>) -> Result<Self, Problem> {
         match step {
-            Ok(()) => Ok(self),
+            Ok(next) => Ok(next),
             Err(problem) if problem.status().is_server_error() => Err(problem),
             Err(problem) => Ok(Self::Abandoned(StoredRefusal::from(&problem))),
         }
@@ -165,14 +172,39 @@ impl DeleteSeason {
         Box::pin(dates::follow_facts(run, id)).await
     }
 
-    async fn find_holds(&self, run: &Run) -> Result<Vec<BookingId>, Problem> {
+    /// Refuses if a season ticket is sold or in payment. Returns the next phase.
+    async fn decide(&self, run: &Run) -> Result<Phase, Problem> {
         let season = Box::pin(Season::read(&run.app, &self.season.id)).await?.value;
-        unpaid_holds(&run.app, &season).await
+        unpaid_holds(&run.app, &season).await?;
+
+        let announcing = Phase::Announcing { date: season.next().id.0, after: 0 };
+        Ok(if season.renewals.is_some() { announcing } else { Phase::Releasing })
+    }
+
+    /// Queues the emails of one page of renewals. Returns the next phase.
+    async fn announce_page(&self, run: &Run, date: u128, after: u32) -> Result<Phase, Problem> {
+        let app = &run.app.without_record();
+        let (place, page) = ((self.season.id.as_str(), EventId(date)), (after, PAGE_BOOKINGS));
+        let found = holds::unpaid_page(app, place, Unpaid::LeadsAndParts, page).await;
+        let (held, next) = unless_refused(found)?.unwrap_or_default();
+
+        let mut emails = Vec::new();
+        for hold in &held {
+            // A renewal that has yet to leave a cancelled date has only a part here.
+            let lead = hold.ledger.season.as_ref().and_then(|it| it.lead).unwrap_or(hold.id);
+            emails.push(app.announce_withdrawal(lead, true));
+        }
+        let queued: Vec<_> = stream::iter(emails).buffered(CONCURRENT_RENEWALS_MAX).collect().await;
+        for outcome in queued {
+            unless_refused(outcome)?;
+        }
+        Ok(next.map_or(Phase::Releasing, |after| Phase::Announcing { date, after }))
     }
 
     async fn release_holds(&self, run: &Run) -> Result<(), Problem> {
         let app = &run.app.without_record();
-        for chunk in self.find_holds(run).await?.chunks(PAGE_BOOKINGS as usize) {
+        let season = Box::pin(Season::read(app, &self.season.id)).await?.value;
+        for chunk in unpaid_holds(app, &season).await?.chunks(PAGE_BOOKINGS as usize) {
             let releases = Vec::from_iter(chunk.iter().map(|&hold| release(app, run, hold)));
             stream::iter(releases).buffered(CONCURRENT_RELEASES_MAX).try_collect::<()>().await?;
         }
@@ -189,15 +221,15 @@ impl DeleteSeason {
                 Box::pin(self.set_closed(run, true)).await?;
                 (Phase::Closed, 1)
             }
-            Phase::Closed => {
-                let found = Box::pin(self.find_holds(run)).await.map(drop);
-                (Phase::Releasing.unless_refused(found)?, 2)
+            Phase::Closed => (Phase::unless_refused(Box::pin(self.decide(run)).await)?, 2),
+            Phase::Announcing { date, after } => {
+                (Box::pin(self.announce_page(run, date, after)).await?, 2)
             }
 
             // Only a restore that has opened a date again lets this step find a payment.
             Phase::Releasing => {
                 let released = Box::pin(self.release_holds(run)).await;
-                (Phase::Emptied.unless_refused(released)?, 3)
+                (Phase::unless_refused(released.map(|()| Phase::Emptied))?, 3)
             }
             Phase::Abandoned(refusal) => {
                 Box::pin(self.set_closed(run, false)).await?;

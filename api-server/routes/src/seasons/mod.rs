@@ -228,8 +228,8 @@ pub(crate) async fn update(
 
 /// Delete a season.
 ///
-/// Works only while no season ticket is sold. Its renewals and other holds end without an email, and its kept seats go on
-/// sale. The dates stay, and can have a new season of the same name.
+/// Works only while no season ticket is sold. Its renewals and other holds end, and its kept seats go on sale. Subscribers
+/// with an open renewal are emailed. The dates stay, and can have a new season of the same name.
 #[utoipa::path(delete, path = "/seasons/{seasonId}", tag = "events",
     responses((status = 204, description = "The season is deleted"),
         (status = 409, description = "booking-state-conflict")))]

@@ -260,7 +260,7 @@ pub(crate) async fn get(call: Call, access: OrderAccess) -> Result<Response, Pro
 
 /// Release an unpaid season ticket.
 ///
-/// Frees its places on all dates, as when a subscriber declines a renewal.
+/// Frees its places on all dates, as when a subscriber declines a renewal. If staff withdraw one, its subscriber is emailed.
 #[utoipa::path(delete, path = "/bookings/{bookingId}/season", tag = "bookings",
     responses((status = 204, description = "The places are free again"),
         (status = 404, description = "booking-not-found, season-not-found"),

@@ -167,7 +167,7 @@ function datesCard({ dates, timeZone }) {
 
 /** @param {Season} season */
 async function deleteSeason({ id, name }) {
-  const text = t("This withdraws its renewals, and puts its kept seats on sale. The dates stay. A season that has sold a ticket can't be deleted.");
+  const text = t("This withdraws its renewals, emails their subscribers, and puts its kept seats on sale. The dates stay. A season that has sold a ticket can't be deleted.");
   if (!(await ask(t("Delete {0}?", name), text, { action: t("Delete season"), danger: true }))) return;
 
   await api.remove(`/seasons/${id}`);

@@ -14,7 +14,7 @@ use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
 use super::interruptions::copy_of;
-use super::renewal_holders::texts_after_upkeep;
+use super::renewal_holders::{assert_told, inbox, offer_to, offer_unsent, texts_after_upkeep};
 use super::renewals::{hold_first_date, pay};
 use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, cash, until};
@@ -378,4 +378,73 @@ async fn erasure_of_the_old_order_reaches_the_renewal_that_has_moved() {
     for path in [old, new] {
         http!(server, "organiser" GET "{path}" => 200, lacks "ann@example.org");
     }
+}
+
+#[tokio::test]
+async fn withdrawal_of_a_renewal_that_waits_or_has_moved_is_emailed_once() {
+    for has_moved in [false, true] {
+        let server = &Server::new();
+        let season = Season::open(server).await;
+        let [old] = offer_to(&season, ["ann"]).await;
+        season.cancel(0).await;
+        if has_moved {
+            Box::pin(server.recover()).await;
+        }
+
+        let before = server.emails().len();
+        http!(server, "organiser" DELETE "{old}/season" => 204);
+        let emails = inbox(server, "ann").await.split_off(before);
+        assert!(emails.len() == 1 && emails[0].contains("was withdrawn"), "{emails:?}");
+    }
+}
+
+#[tokio::test]
+async fn open_renewal_that_loses_a_later_date_is_emailed_its_new_price() {
+    for grace_seconds in [0, 600] {
+        let server = &Server::new();
+        let season = Season::of_dates(server, 4).await;
+        let [_, bo, cy] = offer_to(&season, ["ann", "bo", "cy"]).await;
+        http!(server, "organiser" DELETE "{bo}/season" => 204);
+        http!(server, "organiser" DELETE "{cy}/buyer" => success);
+
+        http!(server, "organiser" POST ("/events/{}/cancel", season.events[2]) {"graceSeconds": grace_seconds} => success);
+        server.cluster.advance(3_600_000);
+        until("the cancellation", async || {
+            http!(server, "organiser" GET ("/events/{}", season.events[2])).at("/status")
+                == "CANCELLED"
+        })
+        .await;
+
+        assert_told(server, "ann", &["A date of this season is cancelled", "75.00 for 3 dates"])
+            .await;
+        assert_told(server, "bo", &["was withdrawn"]).await;
+        assert_eq!(inbox(server, "cy").await.len(), 1);
+    }
+}
+
+#[tokio::test]
+async fn loss_of_a_later_date_has_no_email_beside_a_new_link_or_the_end_of_the_renewal() {
+    for (cancelled, owed) in [
+        (&[2, 0][..], "The first date of your renewal is cancelled"),
+        (&[1, 2, 3][..], "too few dates remain"),
+    ] {
+        let server = &Server::new();
+        let season = Season::of_dates(server, 4).await;
+        offer_to(&season, ["ann"]).await;
+        for &date in cancelled {
+            season.cancel(date).await;
+        }
+        assert_told(server, "ann", &[owed]).await;
+    }
+}
+
+#[tokio::test]
+async fn offer_that_follows_the_cancellation_of_a_later_date_is_the_only_email() {
+    let server = &Server::new();
+    let season = Season::of_dates(server, 4).await;
+    season.cancel(2).await;
+    offer_unsent(&season, ["ann"]).await;
+
+    let emails = inbox(server, "ann").await;
+    assert!(emails.len() == 1 && emails[0].contains("75.00 for 3 dates"), "{emails:?}");
 }

@@ -12,6 +12,7 @@ use rowlock_client::types::{Booking, BookingId, ChargebackOrder};
 use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
+use super::renewal_holders::inbox;
 use crate::cluster::Cluster;
 use crate::harness::{Server, cash};
 use crate::psp::Psp;
@@ -230,4 +231,27 @@ async fn desk_pays_only_what_the_chargeback_has_left() {
     http!(server, "organiser" POST "/bookings/{held}/refunds/0/settle" with payment.clone() => 409 "booking-disputed");
 
     http!(server, "organiser" POST "/bookings/{held}/refunds/0/settle" with payment => 200, .refunds[*].amountMinor == [4_000]);
+}
+
+#[tokio::test]
+async fn email_of_a_cancellation_says_that_a_chargeback_has_lowered_or_absorbed_the_refund() {
+    // Each of the three dates costs 100.00, and the whole chargeback counts against the first refund.
+    for (taken, owed) in [(60, "You get $40.00 back"), (150, "There is nothing left to refund")] {
+        let (_psp, server) = Server::with_stripe(false).await;
+        let season = Season::open(&server).await;
+        let seats = server.seats(&season.events[0]).await;
+        let ticket = http!(server, anyone POST ("/seasons/{}/bookings", season.id)
+            {"seatIds": [seats[3]], "buyer": {"email": "ann@example.org"}} => 201);
+        server.pay_as(&ticket, ticket.token()).await;
+        http!(server, "organiser" POST "/bookings/{ticket}/chargebacks"
+            {"reference": "case", "amount": taken, "reason": "fraud"} => 200);
+        let before = inbox(&server, "ann").await.len();
+
+        season.cancel(2).await;
+        let emails = inbox(&server, "ann").await.split_off(before);
+        assert_eq!(emails.len(), 1, "{emails:#?}");
+        for text in ["has been cancelled", "Your bank has already returned money", owed] {
+            assert!(emails[0].contains(text), "{emails:#?}");
+        }
+    }
 }

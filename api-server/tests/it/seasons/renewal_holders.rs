@@ -7,11 +7,14 @@ use api_app::notify::send_queued;
 use api_app::orders::renewals::upkeep;
 use api_testing::mime::Part;
 use rowlock_client::types::EventId;
+use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
 use super::renewals::pay;
+use crate::cluster::Cluster;
 use crate::harness::{Server, cash};
 use crate::support::seasons::{DAY_MS, Season, in_days, renewal_tokens, subscriber};
+use crate::support::transfers::emails_to;
 
 /// Returns Ann's token, and the path of her renewal.
 async fn offer_to_ann(season: &Season<'_>) -> (String, String) {
@@ -262,4 +265,125 @@ async fn reminders_to_all_subscribers_have_a_daily_limit_that_retries_do_not_use
     }
     http!(server, "organiser" POST "{reminders}" with json!({})
         => 429 "rate-limited", .violatedPolicies[0] == "season-reminders");
+}
+
+/// Lets the background work finish, and returns the emails to somebody, each as its subject and text in one line.
+pub(super) async fn inbox(server: &Server, name: &str) -> Vec<String> {
+    Box::pin(server.recover()).await;
+    let emails = emails_to(server, &format!("{name}@example.org"));
+    let read = |email: &String| {
+        let email = Part::parse(email);
+        let text = format!("{} {}", email.header("Subject"), email.text("text/plain"));
+        Vec::from_iter(text.split_whitespace()).join(" ")
+    };
+    emails.iter().map(read).collect()
+}
+
+/// Offers a seat to each of these, and sends the offers. Returns the paths of their renewals.
+pub(super) async fn offer_to<const N: usize>(season: &Season<'_>, names: [&str; N]) -> [String; N] {
+    let paths = offer_unsent(season, names).await;
+    Box::pin(season.server.recover()).await;
+    paths
+}
+
+/// Like [`offer_to`], while the offers still wait in the feed.
+pub(super) async fn offer_unsent<const N: usize>(
+    season: &Season<'_>,
+    names: [&str; N],
+) -> [String; N] {
+    let list = Vec::from_iter((1..).zip(names).map(|(seat, name)| subscriber(name, &[seat])));
+    check!(season.offer(&json!(list)).await => .kept == N);
+
+    let table = http!(season.server, "organiser" GET ("/seasons/{}/subscriptions", season.id));
+    names.map(|name| {
+        let row = table.list("/subscriptions").iter().find(|row| row["name"] == name).unwrap();
+        format!("/bookings/{}", row["bookingId"].as_str().unwrap())
+    })
+}
+
+/// Requires that somebody has got the offer, and then one email that has all these texts.
+pub(super) async fn assert_told(server: &Server, name: &str, owed: &[&str]) {
+    let emails = inbox(server, name).await;
+    assert_eq!(emails.len(), 2, "{name} has {emails:#?}");
+    assert!(owed.iter().all(|text| emails[1].contains(text)), "{name} has {emails:#?}");
+}
+
+#[tokio::test]
+async fn withdrawal_is_emailed_once_but_not_after_a_refusal_or_an_erasure() {
+    for version in [ClusterVersion::V4, ClusterVersion::V5] {
+        let server = &Server::of_cluster(&Cluster::at_version(version), |_| {});
+        let season = Season::open(server).await;
+        let [ann, bo, cy] = offer_to(&season, ["ann", "bo", "cy"]).await;
+
+        let offer = inbox(server, "bo").await.remove(0);
+        let token = offer.split_once("/orders/").unwrap().1.split(' ').next().unwrap().to_owned();
+        http!(server, bearer(token) DELETE "{bo}/season" => 204);
+        http!(server, "organiser" DELETE "{cy}/buyer" => success);
+        for path in [&ann, &bo, &cy] {
+            http!(server, "organiser" DELETE "{path}/season" => 204);
+        }
+
+        assert_told(server, "ann", &["Your renewal was withdrawn: Sundays", "seat 1"]).await;
+        for name in ["bo", "cy"] {
+            assert_eq!(inbox(server, name).await.len(), 1, "{name}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn withdrawal_is_not_emailed_to_a_subscriber_who_is_erased_while_it_waits() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let [ann] = offer_to(&season, ["ann"]).await;
+
+    http!(server, "organiser" DELETE "{ann}/season" => 204);
+    http!(server, "organiser" DELETE "{ann}/buyer" => success);
+    assert_eq!(inbox(server, "ann").await.len(), 1);
+}
+
+#[tokio::test]
+async fn subscriber_whose_offer_was_never_sent_hears_nothing_of_its_end() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let [ann, _] = offer_unsent(&season, ["ann", "bo"]).await;
+
+    http!(server, "organiser" DELETE "{ann}/season" => 204);
+    http!(server, "organiser" DELETE ("/seasons/{}", season.id) => 204);
+    for name in ["ann", "bo"] {
+        assert_eq!(inbox(server, name).await, [""; 0]);
+    }
+}
+
+#[tokio::test]
+async fn offer_that_an_earlier_release_may_have_sent_counts_as_sent() {
+    let server = &Server::of_cluster(&Cluster::at_version(ClusterVersion::V4), |_| {});
+    let season = Season::open(server).await;
+    let [ann] = offer_unsent(&season, ["ann"]).await;
+    server.skip_feeds().await;
+    server.cluster.finalize().await;
+
+    http!(server, "organiser" DELETE "{ann}/season" => 204);
+    let emails = inbox(server, "ann").await;
+    assert!(emails.len() == 1 && emails[0].starts_with("Your renewal was withdrawn"), "{emails:?}");
+}
+
+#[tokio::test]
+async fn deletion_of_a_season_is_emailed_to_each_open_renewal_once() {
+    // After the cancellation of their first date, the renewals hold only the others.
+    for is_interrupted in [false, true] {
+        let server = &Server::new();
+        let season = Season::open(server).await;
+        let [_, bo, cy] = offer_to(&season, ["ann", "bo", "cy"]).await;
+        http!(server, "organiser" DELETE "{bo}/season" => 204);
+        http!(server, "organiser" DELETE "{cy}/buyer" => success);
+        Box::pin(server.recover()).await;
+        if is_interrupted {
+            season.cancel(0).await;
+        }
+
+        http!(server, "organiser" DELETE ("/seasons/{}", season.id) => 204);
+        assert_told(server, "ann", &["Your renewal was withdrawn", "no longer offered"]).await;
+        assert_told(server, "bo", &["The box office has withdrawn"]).await;
+        assert_eq!(inbox(server, "cy").await.len(), 1);
+    }
 }

@@ -56,6 +56,14 @@ table! {
             "quay".into() => "brand.slug=quay";
         WEBSITE: Key<String> = ("brand.website", plain()), Kept, NotCopied, Unchanged,
             "https://example.org".into() => "brand.website=https://example.org";
+        /// The shortest grace period of a cancellation, in seconds.
+        MIN_GRACE: Key<u64> = ("cancellation.min-grace", plain()), Kept, NotCopied, Unchanged,
+            900 => "cancellation.min-grace=900";
+        /// The minimum before it was last lowered, and the time until which that still applies.
+        FORMER_MIN_GRACE: Key<u64> = ("cancellation.former-min-grace", plain()), Kept, NotCopied, Unchanged,
+            3_600 => "cancellation.former-min-grace=3600";
+        FORMER_MIN_GRACE_UNTIL: Key<u64> = ("cancellation.former-until", plain()), Kept, NotCopied, Unchanged,
+            1_500 => "cancellation.former-until=1500";
         /// Set if desk sales keep their codes when the email address changes.
         KEEP_CODES: Key<()> = ("desk.keep-codes", TRUE), Kept, NotCopied, Unchanged,
             () => "desk.keep-codes=true";
@@ -220,6 +228,9 @@ table! {
     }
 
     mod lost_charge for names::LostCharge {
+        /// The event that the provider has stored with the charge.
+        PAID_EVENT: Key<EventId> = ("event", plain()), Kept, NotCopied, Unchanged,
+            EventId(7) => "event=evt-00000000000000000000000007";
         /// The order that the lost one was moved to.
         MOVED_TO: Key<BookingReference> = ("moved-to", plain()), Kept, NotCopied, Updated,
             "BKG-0123456789AB".parse().unwrap() => "moved-to=BKG-0123456789AB";
@@ -275,7 +286,8 @@ table! {
     }
 
     mod renewal for names::RenewalRecord {
-        /// The time for which the latest automatic email was due: the reminder, or the news of the lapse.
+        /// The time for which the latest automatic email was due: the reminder, or the news of the lapse. Until then,
+        /// it is 1 once the offer's email is written, and 0 if the renewal was withdrawn before that.
         NOTIFIED: Key<u64> = ("notified", plain()), Kept, NotCopied, Unchanged,
             1_500 => "notified=1500";
         /// The price of all dates in minor units, by category, if staff have given the renewal its own.

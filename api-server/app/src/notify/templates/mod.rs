@@ -20,7 +20,10 @@ use rowlock_client::ledger::Ledger;
 use rowlock_client::types::{Booking, BookingState, Event, EventState, UserId};
 
 pub(super) use self::combined::combined_email;
-pub(super) use self::seasons::{lapse_email, renewal_email, season_email, too_few_dates_email};
+pub(super) use self::seasons::{
+    deleted_season_email, lapse_email, renewal_email, season_email, too_few_dates_email,
+    withdrawal_email,
+};
 use self::words::{Words, card_sentence, date_of, review_sentence};
 use super::details::{Details, OtherOrder};
 use super::purchases::date_line;

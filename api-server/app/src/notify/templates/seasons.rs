@@ -1,4 +1,4 @@
-//! The emails of a season ticket: the offer to renew it, its lapse, and its cards.
+//! The emails of a season ticket: the offer to renew it, its end, and its cards.
 
 use std::collections::BTreeMap;
 
@@ -138,7 +138,13 @@ pub(in crate::notify) fn renewal_email(
     let (subject, heading, intro) = match news {
         Some(News::Changed { .. } | News::Repriced { .. }) => {
             let changed = t!("Your renewal has changed");
-            let intro = t!("We have changed your offer. These are its seats, price and deadline.");
+            let intro = if matches!(news, Some(News::Changed { has_lost_date: true, .. })) {
+                t!(
+                    "A date of this season is cancelled. Your offer is now for the other dates, at the price below."
+                )
+            } else {
+                t!("We have changed your offer. These are its seats, price and deadline.")
+            };
             (changed.to_owned(), changed.to_owned(), Some(intro.to_owned()))
         }
         Some(News::Reminder { .. }) => (
@@ -146,7 +152,7 @@ pub(in crate::notify) fn renewal_email(
             time_left(order.expires_ms.saturating_sub(season.now_ms)),
             message,
         ),
-        Some(News::Lapsed { .. } | News::TooFewDates) | None => {
+        Some(News::Lapsed { .. } | News::TooFewDates | News::Withdrawn { .. }) | None => {
             (renew.to_owned(), renew.to_owned(), message)
         }
     };
@@ -247,6 +253,36 @@ pub(in crate::notify) fn too_few_dates_email(
     );
     let paragraphs = vec![reason.to_owned(), t!("You haven't been charged.").to_owned()];
     ended_renewal_email(app, to, (order, printer), heading, paragraphs)
+}
+
+pub(in crate::notify) fn withdrawal_email(
+    app: &App,
+    to: String,
+    renewal: (&StoredOrder, &Printer),
+) -> Email {
+    let reason = t!("The box office has withdrawn this offer, so you can't pay for it any more.");
+    ended_by_staff_email(app, to, renewal, reason)
+}
+
+pub(in crate::notify) fn deleted_season_email(
+    app: &App,
+    to: String,
+    renewal: (&StoredOrder, &Printer),
+) -> Email {
+    let reason = t!("This season ticket is no longer offered, so you can't pay for it any more.");
+    ended_by_staff_email(app, to, renewal, reason)
+}
+
+fn ended_by_staff_email(
+    app: &App,
+    to: String,
+    renewal: (&StoredOrder, &Printer),
+    reason: &str,
+) -> Email {
+    // Staff also end an offer to replace it, and the new one may arrive first.
+    let newer = t!("If you get a newer offer, this does not affect it.");
+    let paragraphs = [reason, t!("You haven't been charged."), newer].map(str::to_owned).to_vec();
+    ended_renewal_email(app, to, renewal, t!("Your renewal was withdrawn"), paragraphs)
 }
 
 /// Names the first date that is to come and has tickets.

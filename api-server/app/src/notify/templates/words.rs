@@ -3,7 +3,7 @@
 use api_base::i18n::t;
 use api_base::{money, time};
 use api_domain::card::CardUse;
-use api_domain::movements::Refund;
+use api_domain::movements::{Refund, standing_chargebacks};
 use api_domain::purchase::has_links;
 use api_domain::stored_texts::MOVE_UNDONE_REFERENCE;
 use api_domain::ticket::{Action, Ticket};
@@ -105,10 +105,7 @@ impl Notification<'_> {
             Trigger::Refunded { .. } if self.is_cancellation() => {
                 let cancelled =
                     t!("This event has been cancelled, and the tickets are no longer valid.");
-                let mut money = self.money_back();
-                if !self.is_buyer() && !money.is_empty() {
-                    t!("The buyer gets the refund.").clone_into(&mut money);
-                }
+                let money = self.money_after_cancellation();
                 (t!("Cancelled"), paragraph(&[cancelled, &money, self.other_dates_sentence()]))
             }
             Trigger::Refunded { .. } | Trigger::PaidBack { .. } => {
@@ -190,6 +187,26 @@ impl Notification<'_> {
         } else {
             t!("Your tickets stay valid.")
         }
+    }
+
+    /// Like [`Self::money_back`]. A buyer also learns why a chargeback leaves them less than the price, or nothing.
+    fn money_after_cancellation(&self) -> String {
+        let money = self.money_back();
+        if !self.is_buyer() {
+            let has_refund = !money.is_empty();
+            return if has_refund { t!("The buyer gets the refund.").to_owned() } else { money };
+        }
+
+        // A chargeback of the payment's other dates lowers this one's refund too.
+        let is_charged_back = standing_chargebacks(self.booking).any(|it| it.order.amount > 0)
+            || self.ledger.chargeback_shifts.iter().any(|shift| !shift.is_reversed);
+        if !is_charged_back {
+            return money;
+        }
+
+        let reason = t!("Your bank has already returned money for this order to you.");
+        let rest = if money.is_empty() { t!("There is nothing left to refund.") } else { &money };
+        paragraph(&[reason, rest])
     }
 
     /// Says what happens to each part of the refund; empty if no money goes anywhere.

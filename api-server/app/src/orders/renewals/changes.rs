@@ -19,7 +19,10 @@ use rowlock_proto::shard::hash64;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{SubstituteSeat, cart_of, check_deadline, check_substitutes, parse_substitutes, taken};
+use super::batch::taken;
+use super::request::{
+    SubstituteSeat, cart_of, check_deadline, check_substitutes, parse_substitutes,
+};
 use crate::access::find::optional;
 use crate::access::order::OrderAccess;
 use crate::access::{Permission, sold_by};
@@ -307,7 +310,7 @@ async fn plan(
 
     // Subscribers see their own changes as they make them.
     let differs = amendment.changes_contents() || new.until_ms != old.until_ms;
-    let news = News::Changed { nonce: hash64(&request.key().to_bytes()) };
+    let news = News::of_change(hash64(&request.key().to_bytes()));
     let news = (is_staff && differs).then_some(news);
     Ok(ChangeRenewal { amendment, news, is_one_of_many: false })
 }

@@ -20,7 +20,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::changes::ChangeRenewal;
-use super::{check_deadline, next_date, record_deadline};
+use super::request::check_deadline;
+use super::{next_date, record_deadline};
 use crate::app::Call;
 use crate::fields::parse_time;
 use crate::notify::renewals::News;
@@ -118,7 +119,7 @@ impl ExtendRenewals {
 
         let goal = ChangeRenewal {
             amendment: Amendment::of(season, lead.id).with_deadline(Some(until_ms)),
-            news: is_later.then_some(News::Changed { nonce: until_ms }),
+            news: is_later.then_some(News::of_change(until_ms)),
             is_one_of_many: true,
         };
         let key = Request::of_season(&season.id, format!("extension until {until_ms}")).key();

@@ -23,7 +23,8 @@ use tokio::sync::OnceCell;
 use utoipa::ToSchema;
 
 use super::offers::OfferRenewals;
-use super::{BATCH_MAX, NewRenewals, Sender, Terms, cart_of, check_season, offer_batch};
+use super::request::{NewRenewals, Terms, cart_of, check_season};
+use super::{BATCH_MAX, Sender, offer_batch};
 use crate::app::{App, Call};
 use crate::layout::Layout;
 use crate::operations::{self, Goal, Next, Origin, Run, Subject, parts};

@@ -22,11 +22,12 @@ use rowlock_client::{Answered, Principal};
 use rowlock_facts::attributes::names::SeasonRecord;
 use serde::{Deserialize, Serialize};
 
+use super::batch::taken;
 use super::other_tickets::{Claimant, OtherTickets, Row, already_offered, person_of};
 use super::reminders::EmailSettings;
+use super::verdict::{Renewal, lapsed};
 use super::{
-    CONCURRENT_OFFERS_MAX, Renewal, Sender, are_seats_on_sale, next_date, progress_at,
-    record_deadline, taken,
+    CONCURRENT_OFFERS_MAX, Sender, are_seats_on_sale, next_date, progress_at, record_deadline,
 };
 use crate::app::App;
 use crate::operations::{self, Goal, Next, Origin, Run, StoredRefusal, Subject};
@@ -188,7 +189,7 @@ async fn complete(
     // An earlier runner may have begun to take it back.
     let completed = match lead.state {
         BookingState::Held => Box::pin(holds::complete(app, season, lead)).await.map(drop),
-        _ => Err(super::lapsed()),
+        _ => Err(lapsed()),
     };
     let problem = match completed {
         Err(problem) if problem.status().is_client_error() => problem,

@@ -9,8 +9,10 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::Answered;
 use rowlock_proto::ErrorCode;
 
+use super::batch::Batch;
+use super::has_ended;
 use super::other_tickets::OtherTickets;
-use super::{Batch, OfferOptions, Renewal, has_ended};
+use super::verdict::{OfferOptions, Renewal};
 use crate::app::App;
 use crate::seasons::{CONCURRENT_RENEWALS_MAX, Season, holds};
 

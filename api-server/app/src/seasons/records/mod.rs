@@ -10,6 +10,7 @@
 pub(crate) mod dates;
 pub mod facts;
 pub(crate) mod migration;
+pub(crate) mod offer_email;
 pub mod subscription;
 
 use rowlock_client::seasons::ConcessionPrice;
