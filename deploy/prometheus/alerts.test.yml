@@ -241,6 +241,35 @@ tests:
               summary: "The disk of b takes long to sync, or hangs"
               runbook: docs/operate/disasters.md#a-slow-node
 
+  - name: a node whose caches are merely full raises no alert about memory
+    interval: 1m
+    input_series:
+      - series: 'rowlock_memory_bytes{what="budget", instance="a"}'
+        values: "1000x20"
+      - series: 'rowlock_memory_bytes{what="used", instance="a"}'
+        values: "700x9 860x10"
+      - series: 'rowlock_alarm{kind="memory-low", instance="a"}'
+        values: "0x9 1x10"
+    alert_rule_test:
+      - eval_time: 9m
+        alertname: MemoryAlmostFull
+      - eval_time: 9m
+        alertname: MemoryLow
+      - eval_time: 16m
+        alertname: MemoryAlmostFull
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations:
+              summary: "a has used most of its memory budget"
+              runbook: docs/operate/disasters.md#low-memory
+      - eval_time: 10m
+        alertname: MemoryLow
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a, kind: memory-low }
+            exp_annotations:
+              summary: "a is low on memory: sales stop when a majority is"
+              runbook: docs/operate/disasters.md#low-memory
+
   - name: nodes raise alarms, and a brief slowdown is told from a lasting one
     interval: 1m
     input_series:

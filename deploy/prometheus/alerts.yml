@@ -169,6 +169,26 @@ groups:
           summary: "{{ with $labels.cluster }}{{ . }}: {{ end }}{{ $labels.instance }} is out of disk space, and works from its reserve"
           runbook: docs/operate/disasters.md#a-full-disk
 
+      # A node evicts down to 70 %, so what stays above that can't be evicted.
+      - alert: MemoryAlmostFull
+        expr: |
+          rowlock_memory_bytes{what="used"} / ignoring (what) rowlock_memory_bytes{what="budget"} > 0.75
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ with $labels.cluster }}{{ . }}: {{ end }}{{ $labels.instance }} has used most of its memory budget"
+          runbook: docs/operate/disasters.md#low-memory
+
+      - alert: MemoryLow
+        expr: |
+          rowlock_alarm{kind="memory-low"} == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ with $labels.cluster }}{{ . }}: {{ end }}{{ $labels.instance }} is low on memory: sales stop when a majority is"
+          runbook: docs/operate/disasters.md#low-memory
+
       - alert: ClusterSealed
         expr: |
           rowlock_alarm{kind="sealed"} == 1

@@ -8,6 +8,7 @@ use std::time::Duration;
 use clap::{CommandFactory as _, Parser as _};
 use rowlock_node::args::Args;
 use rowlock_node::backup::{audit, divide, replay, survivor};
+use rowlock_node::base::memory::limit::data_limit;
 use rowlock_node::config::Config;
 use rowlock_node::run::{DiskFull, is_lasting_fault};
 use rowlock_node::{join, log};
@@ -21,6 +22,9 @@ const RESTART_PAUSE: Duration = Duration::from_secs(1);
 
 /// Names the exit status after a fault that no restart mends. The systemd unit sets it, and does not restart such a node.
 const LASTING_FAULT_STATUS: &str = "ROWLOCK_LASTING_FAULT_STATUS";
+
+/// An option of mimalloc, which it reads only when the process starts.
+const EAGER_COMMIT: &str = "MIMALLOC_ARENA_EAGER_COMMIT";
 
 fn main() -> ExitCode {
     rowlock_proto::name_commit!();
@@ -37,6 +41,7 @@ fn main() -> ExitCode {
         _ => {}
     }
     let args = Args::parse();
+    fit_allocator_to_data_limit();
 
     let _flush = stderr::start_queue();
     log::start();
@@ -67,6 +72,19 @@ fn main() -> ExitCode {
             exit_code_of_fault(&error)
         }
     }
+}
+
+/// Under `RLIMIT_DATA`, starts the program again with an allocator that maps memory only as it needs it. Otherwise mimalloc
+/// claims up to 1 GiB of the limit in advance, and RocksDB aborts while the node is far below its budget.
+fn fit_allocator_to_data_limit() {
+    if data_limit().is_none() || std::env::var_os(EAGER_COMMIT).is_some() {
+        return;
+    }
+
+    let mut args = std::env::args_os();
+    let (Ok(program), Some(name)) = (std::env::current_exe(), args.next()) else { return };
+    let error = Command::new(program).arg0(name).args(args).env(EAGER_COMMIT, "0").exec();
+    writeln!(std::io::stderr(), "can't restart with {EAGER_COMMIT}=0: {error}").ok();
 }
 
 fn exit_code_of_fault(error: &anyhow::Error) -> ExitCode {

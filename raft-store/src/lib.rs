@@ -61,7 +61,7 @@
 //! a *generation*, and the applied record names the current one:
 //!
 //! 1. The chunks are written under a new generation, which no reader uses yet.
-//! 2. The new state is loaded from those rows, which also checks it.
+//! 2. The new state is loaded from those rows, which also checks it. If memory is short, the old one is freed first.
 //! 3. One synced batch switches the applied record, purges the log, and deletes the old generation.
 //! 4. The new state replaces the one in memory.
 //!
@@ -123,4 +123,4 @@ pub use self::engine::{checksum, failpoint, fault, keys, reserve};
 pub use self::feed::audit;
 pub use self::log::log_writer;
 pub use self::raft::{raft_bytes, runtime, watch};
-pub use self::state::{collection, deferral, repair, residency, row_cache, stored_rows};
+pub use self::state::{collection, deferral, pressure, repair, residency, row_cache, stored_rows};

@@ -34,6 +34,7 @@ use crate::raft::types::Incarnation;
 use crate::snapshot::{self, Snapshot};
 use crate::state::group;
 use crate::state::handle::StateHandle;
+use crate::state::pressure::{CacheLimits, Floors, Pressure};
 use crate::state::write_behind::WriteBehind;
 use crate::state_machine::StateMachine;
 
@@ -80,6 +81,8 @@ pub struct Tuning {
     /// Memory limit for one group's users, and for the other rows that are read on demand. Changed rows stay until they
     /// are flushed, and may exceed it.
     pub user_cache_bytes: u64,
+    pub cache_floors: Floors,
+    pub engine_memory: engine::Memory,
     /// Halts a group that breaks an invariant, or uses a row that a command did not declare. For simulations and tests:
     /// the cost grows with an event's seats.
     pub checked: bool,
@@ -102,6 +105,8 @@ impl Default for Tuning {
             change_bytes: ChangeBytes::default(),
             event_cache_bytes: 1 << 30,
             user_cache_bytes: 64 << 20,
+            cache_floors: Floors::default(),
+            engine_memory: engine::Memory::default(),
             checked: false,
             open_files_max: OPEN_FILES_MAX,
             version_max: ClusterVersion::NEWEST,
@@ -234,6 +239,7 @@ pub struct Store {
     incarnation: Incarnation,
     tuning: Tuning,
     pins: Arc<Pins>,
+    pressure: Arc<Pressure>,
     disk: Disk,
     // Stopped and dropped in this order: state is flushed, then the last sync covers it.
     write_behind: Mutex<WriteBehind>,
@@ -401,6 +407,7 @@ impl Store {
             incarnation,
             tuning,
             pins: Arc::default(),
+            pressure: Arc::default(),
             disk,
             write_behind: Mutex::new(write_behind),
             log_writer,
@@ -434,8 +441,12 @@ impl Store {
             config: self.tuning.inventory,
             retention: self.tuning.feed,
             change_bytes: self.tuning.change_bytes,
-            event_cache_bytes: self.tuning.event_cache_bytes,
-            user_cache_bytes: self.tuning.user_cache_bytes,
+            cache_limits: CacheLimits {
+                event_bytes: self.tuning.event_cache_bytes,
+                user_bytes: self.tuning.user_cache_bytes,
+                floors: self.tuning.cache_floors,
+                pressure: Arc::clone(&self.pressure),
+            },
             checked: self.tuning.checked,
             version_max: self.tuning.version_max,
             waker,
@@ -596,6 +607,11 @@ impl Store {
     /// Returns the pins that keep log entries for archives.
     pub fn pins(&self) -> Arc<Pins> {
         Arc::clone(&self.pins)
+    }
+
+    /// Returns the figures by which the caches of all groups share the node's memory.
+    pub fn pressure(&self) -> &Pressure {
+        &self.pressure
     }
 
     pub fn sync_totals(&self) -> Totals {

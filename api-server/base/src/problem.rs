@@ -23,8 +23,8 @@ const SEATS_NAMED_MAX: usize = 100;
 /// A detail may quote the request, and is copied several times on its way out.
 const DETAIL_BYTES_MAX: usize = 8 << 10;
 const RETRY_AFTER_S: u32 = 1;
-/// Longer, since a person has to make room.
-const DISK_LOW_RETRY_AFTER_S: u64 = 10;
+/// Longer, since a person has to make room, or holds have to end.
+const SHORTAGE_RETRY_AFTER_S: u64 = 10;
 
 #[derive(Clone, Debug)]
 pub struct Problem {
@@ -432,14 +432,24 @@ impl From<Error> for Problem {
                     "the cluster is short of disk space and refuses new sales and accounts for now",
                 ),
             )
-            .retry_after(DISK_LOW_RETRY_AFTER_S),
+            .retry_after(SHORTAGE_RETRY_AFTER_S),
+            Error::Unavailable { .. }
+                if error.unavailable_code() == Some(UnavailableCode::MemoryLow) =>
+            {
+                let cause =
+                    "the cluster is short of memory and refuses new sales and accounts for now";
+                Self::new(ErrorCode::Overloaded, not_done(cause))
+                    .retry_after(SHORTAGE_RETRY_AFTER_S)
+            }
             Error::Unavailable { .. }
                 if error.unavailable_code() == Some(UnavailableCode::Overloaded) =>
             {
                 Self::new(ErrorCode::Overloaded, not_done("the cluster is too busy"))
             }
             Error::Unavailable { reason } => {
-                tracing::warn!(reason, "the cluster can't answer");
+                // In an outage every request gets here, so the reason goes into the request's own, limited line.
+                tracing::debug!(reason, "the cluster can't answer");
+                rowlock_client::timing::record_cluster_error(reason);
                 Self::new(ErrorCode::Unavailable, not_done("the cluster can't answer now"))
             }
         }

@@ -16,10 +16,13 @@ pub enum UnavailableCode {
     Sealed,
     /// The nodes refuse this client's certificate or its role. Calling again won't help; `reason` has the cause.
     Denied,
+    /// The shard is short of memory, and refuses the command until holds have ended.
+    MemoryLow,
 }
 
 impl UnavailableCode {
-    const ALL: [Self; 4] = [Self::Overloaded, Self::DiskLow, Self::Sealed, Self::Denied];
+    const ALL: [Self; 5] =
+        [Self::Overloaded, Self::DiskLow, Self::Sealed, Self::Denied, Self::MemoryLow];
 
     /// Returns the start of the error's `reason`. The variant has no field for the code, so this text stands for it.
     pub(crate) const fn reason(self) -> &'static str {
@@ -28,6 +31,9 @@ impl UnavailableCode {
             Self::DiskLow => "disk-low: the shard's disks are almost full; run `rowctl doctor`",
             Self::Sealed => "the cluster is sealed, so that a successor can take over",
             Self::Denied => "access denied: ",
+            Self::MemoryLow => {
+                "memory-low: the shard's nodes are short of memory; run `rowctl doctor`"
+            }
         }
     }
 }
@@ -61,6 +67,15 @@ impl Error {
     /// the same key can be used again once there is room.
     pub fn is_disk_low(&self) -> bool {
         self.unavailable_code() == Some(UnavailableCode::DiskLow)
+    }
+
+    /// Returns true if the shard did not take the command because it is short of disk space or memory.
+    #[doc(hidden)]
+    pub fn is_short_of_room(&self) -> bool {
+        matches!(
+            self.unavailable_code(),
+            Some(UnavailableCode::DiskLow | UnavailableCode::MemoryLow)
+        )
     }
 
     /// Returns why the shard was unavailable, if the reason has a code.

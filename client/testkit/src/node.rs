@@ -333,6 +333,7 @@ fn config(initial_version: ClusterVersion) -> Config {
         initial_version,
         clock_bound: Duration::from_millis(250),
         disk: rowlock_node::config::DiskLimits::default(),
+        memory: None,
         event_cache_mib: 64,
         user_cache_bytes: 64 << 20,
         archive_pinned_mib: 64,

@@ -29,7 +29,7 @@ const HARMLESS_API_SETTINGS: &str = "booking-addresses-per-day booking-emails-pe
     verified-buyers";
 const HARMLESS_NODE_SETTINGS: &str = "archive-pinned-mib check-interval-seconds check-mib-per-second client-threads \
     clock-bound-ms disk-free-min-mib disk-reserve-mib disk-slow-ms event-cache-mib feed-changes feed-pinned-mib \
-    rebuild-after-seconds user-cache-mib";
+    memory rebuild-after-seconds user-cache-mib";
 const HARMLESS_VARIABLE: &str = "ROWLOCK_LOG";
 const ID_DIGITS: usize = 8;
 

@@ -8,7 +8,7 @@ cluster:
 node:
   replicas: 6
   storage: {size: 500Gi, className: ssd}
-  settings: {event-cache-mib: 8192, user-cache-mib: 2048}
+  settings: {memory: 16Gi}
   resources:
     requests: {cpu: "4", memory: 16Gi}
     limits: {memory: 16Gi}

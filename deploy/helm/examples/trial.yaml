@@ -3,7 +3,6 @@
 node:
   spread: {zones: preferred, machines: preferred}
   storage: {size: 5Gi}
-  settings: {event-cache-mib: 128}
   resources:
     requests: {cpu: 250m, memory: 512Mi}
     limits: {memory: 1Gi}

@@ -49,7 +49,7 @@ node:
   zones: {}
   # Secret with ca.crt, and with node-ID.crt and node-ID.key for each node. A node's container gets only its own key.
   secretName: rowlock-node
-  # Further flags of rowlock-node, without the dashes: {event-cache-mib: 8192}.
+  # Further flags of rowlock-node, without the dashes: {client-threads: 2}. A node keeps within its memory limit by itself.
   settings: {}
   storage:
     # Kubernetes does not let these change on an existing StatefulSet.

@@ -576,6 +576,7 @@ impl World {
             initial_version: self.initial_version,
             clock_bound: CLOCK_BOUND,
             disk: rowlock_node::config::DiskLimits::default(),
+            memory: None,
             event_cache_mib: 64,
             user_cache_bytes: self
                 .shape

@@ -14,6 +14,7 @@ use super::config::{
     NODES_MAX, Peers, Placement, REPLICAS_MAX, SHARDS_MAX, TestLimits, TlsConfig,
 };
 use crate::base::cores::{self, CLIENT_THREADS_MAX};
+use crate::base::memory::{self, Budget, Size};
 use crate::base::meta::stored_shards;
 
 /// Upper limit of `--user-cache-mib`: 16 TiB.
@@ -76,14 +77,19 @@ pub struct Args {
     /// Maximum tolerated error of a node's clock, in milliseconds.
     #[arg(long, default_value_t = 250)]
     pub clock_bound_ms: u64,
-    /// Memory for seats and bookings of idle events, in MiB; the others are read from disk when needed. Events with
-    /// holds are always in memory.
-    #[arg(long, default_value_t = 2_048)]
-    pub event_cache_mib: u64,
-    /// Memory for users, their accounts and their lists of bookings, in MiB; the others are read from disk when needed.
-    /// With 0, only changes that are not written yet stay in memory.
-    #[arg(long, default_value_t = 128, value_parser = clap::value_parser!(u64).range(..=USER_CACHE_MIB_MAX))]
-    pub user_cache_mib: u64,
+    /// Memory that the node may use, such as 512MiB or 8GiB. Its caches shrink to stay within it. If that is not enough,
+    /// the node raises the alarm `memory-low` and begins no new sales [default: the limit of its container or cgroup, or
+    /// the machine's memory].
+    #[arg(long, env = "ROWLOCK_MEMORY", value_name = "SIZE")]
+    pub memory: Option<Size>,
+    /// Upper limit, in MiB, of the cache of idle events' seats and bookings; the others are read from disk when needed
+    /// [default: a quarter of --memory; without that flag, at most 2048].
+    #[arg(long)]
+    pub event_cache_mib: Option<u64>,
+    /// Upper limit, in MiB, of the cache of users, their accounts and their lists of bookings. With 0, only changes that
+    /// are not written yet stay in memory [default: 128; less with under 2 GiB of memory, more with --memory above 8GiB].
+    #[arg(long, value_parser = clap::value_parser!(u64).range(..=USER_CACHE_MIB_MAX))]
+    pub user_cache_mib: Option<u64>,
     /// Disk space, in MiB per shard, that the change feed may take beyond its retention while a named consumer is
     /// behind. Past that, the consumer has to read the state again.
     #[arg(long, default_value_t = 1_024)]
@@ -168,9 +174,13 @@ impl TryFrom<Args> for Config {
         if args.clock_bound_ms == 0 || args.clock_bound_ms > 10_000 {
             return Err(Error::ClockBound(args.clock_bound_ms));
         }
-        if args.event_cache_mib == 0 || args.event_cache_mib > EVENT_CACHE_MIB_MAX {
-            return Err(Error::EventCache(args.event_cache_mib));
+        let memory = Budget::new(args.memory, memory::limit::detect());
+        let event_cache_mib = args.event_cache_mib.unwrap_or_else(|| memory.event_cache_mib());
+        if event_cache_mib == 0 || event_cache_mib > EVENT_CACHE_MIB_MAX {
+            return Err(Error::EventCache(event_cache_mib));
         }
+        let user_cache_bytes =
+            args.user_cache_mib.map_or_else(|| memory.row_cache_bytes(), |mib| mib << 20);
         if args.feed_pinned_mib > FEED_PINNED_MIB_MAX {
             return Err(Error::FeedPinned(args.feed_pinned_mib));
         }
@@ -202,8 +212,9 @@ impl TryFrom<Args> for Config {
             initial_version: ClusterVersion::of(args.initial_cluster_version),
             clock_bound: Duration::from_millis(args.clock_bound_ms),
             disk: args.disk,
-            event_cache_mib: args.event_cache_mib,
-            user_cache_bytes: args.user_cache_mib << 20,
+            memory: Some(memory),
+            event_cache_mib,
+            user_cache_bytes,
             feed_pinned_mib: args.feed_pinned_mib,
             feed_changes: args.feed_changes,
             archive_pinned_mib: args.archive_pinned_mib,

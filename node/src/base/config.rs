@@ -19,6 +19,8 @@ use rowlock_proto::version::ClusterVersion;
 use rowlock_raft_store::reserve;
 use rowlock_tls::Files;
 
+use super::memory::Budget;
+
 /// Maximum number of nodes in a cluster. Replica ids leave three digits for the node.
 pub const NODES_MAX: u64 = 999;
 /// Shards of one cluster: at most one per slot.
@@ -234,6 +236,8 @@ pub struct Config {
     pub initial_version: ClusterVersion,
     pub clock_bound: Duration,
     pub disk: DiskLimits,
+    /// `None`: the node shares its process, so its memory is neither measured nor limited.
+    pub memory: Option<Budget>,
     pub event_cache_mib: u64,
     pub user_cache_bytes: u64,
     pub feed_pinned_mib: u64,

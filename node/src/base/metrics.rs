@@ -186,6 +186,8 @@ metrics! {
     alarm: Family<KindLabel, Gauge>,
     /// Space that the node holds in reserve for a full disk
     disk_reserve_bytes: Gauge,
+    /// The node's memory: budget, resident, and used, which leaves out memory that is free for new work
+    memory_bytes: Family<WhatLabel, Gauge>,
     /// Time in which the process did not run: it was stopped, throttled or waiting for a CPU
     stalled_seconds: Counter<f64, AtomicU64>,
     /// CPU time of the Raft thread (raft), of the client threads, and of the one that accepts their connections
@@ -200,6 +202,8 @@ metrics! {
     certificate_expiration_timestamp_seconds: Family<CertificateLabel, Gauge>,
     /// Open connections to this node without TLS
     plain_connections: Gauge,
+    /// Connections that this node passes on to other nodes, because their callers can't reach those
+    relayed_connections: Gauge,
 }
 
 impl Metrics {

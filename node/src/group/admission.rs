@@ -27,8 +27,8 @@ pub trait Admission: std::fmt::Debug + Send + Sync {
     /// Returns true if this node, as a follower, has room for an entry with this many bytes of commands.
     fn has_room_for(&self, bytes: usize) -> bool;
 
-    /// Returns the answer to a command that this leader must not propose for lack of space. `voters` returns the nodes
-    /// of the shard. Sales go on while the leader and a majority have room.
+    /// Returns the answer to a command that this leader must not propose for lack of space or memory. `voters` returns
+    /// the nodes of the shard. Sales go on while the leader and a majority have room.
     fn refusal(
         &self,
         now: Instant,

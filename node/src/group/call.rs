@@ -95,6 +95,8 @@ pub enum Retry {
     Down,
     /// The shard is short of disk space, and does not take this command.
     DiskLow,
+    /// The shard is short of memory, and does not take this command.
+    MemoryLow,
     /// The cluster hands over to a successor, or has done so.
     Sealed,
     UnknownOutcome,

@@ -37,6 +37,7 @@ pub struct Retries {
     overloaded: Counter,
     unavailable: Counter,
     disk_low: Counter,
+    memory_low: Counter,
     unknown: Counter,
 }
 
@@ -75,6 +76,7 @@ impl Retries {
             overloaded: counter("overloaded"),
             unavailable: counter("unavailable"),
             disk_low: counter("disk_low"),
+            memory_low: counter("memory_low"),
             unknown: counter("unknown"),
         }
     }
@@ -85,6 +87,7 @@ impl Retries {
             Retry::Overloaded { .. } => &self.overloaded,
             Retry::Unavailable { .. } | Retry::Down | Retry::Sealed => &self.unavailable,
             Retry::DiskLow => &self.disk_low,
+            Retry::MemoryLow => &self.memory_low,
             Retry::UnknownOutcome => &self.unknown,
         };
         counter.inc_by(calls);

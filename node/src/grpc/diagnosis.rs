@@ -160,6 +160,7 @@ fn settings(config: &Config) -> Vec<v1::NodeSetting> {
         ("disk-slow-ms", config.disk.disk_slow_ms.to_string()),
         ("check-interval-seconds", config.check.check_interval_seconds.to_string()),
         ("check-mib-per-second", config.check.check_mib_per_second.to_string()),
+        ("memory", or_default(config.memory.map(|budget| budget.bytes))),
         ("event-cache-mib", config.event_cache_mib.to_string()),
         ("user-cache-mib", (config.user_cache_bytes >> 20).to_string()),
         ("feed-pinned-mib", config.feed_pinned_mib.to_string()),

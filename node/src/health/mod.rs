@@ -1,12 +1,12 @@
-//! Health of this node and of its peers: disk space, the speed of syncs, and the time in which the process did not run.
+//! Health of this node and of its peers: disk space, memory, the speed of syncs, and time in which the process did not run.
 //!
-//! Owns: the alarms `disk-low`, `disk-slow` and `starved`, and the decisions that follow from them: which commands a
-//! shard takes, and which peer should lead instead; and the checks of stored data (`audit.rs`, `integrity/`).
+//! Owns: the alarms `disk-low`, `memory-low`, `disk-slow` and `starved`, and the decisions that follow from them: which
+//! commands a shard takes, and which peer should lead instead; and the checks of stored data (`audit.rs`, `integrity/`).
 //! Must not: change what a command does, or make a call wait for the disk.
 //!
 //! ```text
 //!  pulse (a thread) ──> pace.rs ──> alarms ──> Status, metrics, log
-//!  the store's reserve ──────────────^  ├────> Group::propose: by Growth
+//!  the store's reserve, memory ──────^  ├────> Group::propose: by Growth
 //!  peers' reports, with each clock check└────> handover.rs, leader_rebalance.rs
 //!  an operator, or a backup location ──> group/seal.rs ──> the alarms `sealed` and `superseded`, and the proposers
 //! ```
@@ -15,6 +15,7 @@
 //! - Slowness is relative to the best peer: nodes that are equally slow raise no alarm, and keep their shards.
 //! - Leadership moves only to a node that is better in one way and worse in none, so it never moves in a circle.
 //! - A drain of leaders decides only between nodes that are equally healthy, so it never stops sales.
+//! - A follower that is low on memory still takes every entry: only further entries can end its holds.
 //! - Time is an argument, so that simulations stay deterministic.
 
 pub(crate) mod audit;
@@ -24,10 +25,14 @@ pub mod integrity;
 pub mod leader_rebalance;
 mod pace;
 pub(crate) mod remote;
+mod shortage;
 
+use crate::base::memory::meter::{Meter, Reading, Sample};
+use crate::base::memory::{Budget, kernel};
 use crate::base::meta::Marker;
 use crate::base::metrics::KindLabel;
 use crate::base::metrics::Metrics;
+use crate::base::metrics::WhatLabel;
 use crate::base::metrics::gauge_value;
 use crate::group::Admission;
 use crate::group::Retry;
@@ -40,7 +45,6 @@ use rowlock_raft_store::reserve::Level;
 use rowlock_raft_store::reserve::Usage;
 use rowlock_raft_store::store::Store;
 use rowlock_types::CommandKind;
-use rowlock_types::Growth;
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -55,8 +59,11 @@ use tokio_util::sync::CancellationToken;
 
 pub(crate) use handover::Handover;
 use pace::Pace;
+use shortage::Shortage;
 
 pub const PULSE_INTERVAL: Duration = Duration::from_millis(20);
+/// Memory is measured at every fifth pulse, since that reads a file.
+const PULSES_PER_MEMORY_SAMPLE: u32 = 5;
 /// Peers report once a second. An older report says nothing.
 const REPORT_AGE_MAX: Duration = Duration::from_secs(3);
 /// Peers may run out of space at the same moment. A report tells only if it arrived this long after our own shortage.
@@ -84,26 +91,32 @@ const LOG_LOST: &str = "a write-ahead log was deleted or cut short, so the node 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Kind {
     DiskLow,
+    MemoryLow,
     DiskSlow,
     Starved,
 }
 
 impl Kind {
-    const ALL: [Self; 3] = [Self::DiskLow, Self::DiskSlow, Self::Starved];
+    const ALL: [Self; 4] = [Self::DiskLow, Self::MemoryLow, Self::DiskSlow, Self::Starved];
 
     const fn as_str(self) -> &'static str {
         match self {
             Self::DiskLow => "disk-low",
+            Self::MemoryLow => "memory-low",
             Self::DiskSlow => "disk-slow",
             Self::Starved => "starved",
         }
     }
 
-    const fn hold(self) -> Duration {
+    const fn is_shortage(self) -> bool {
         match self {
-            Self::DiskLow => Duration::ZERO,
-            Self::DiskSlow | Self::Starved => ALARM_HOLD,
+            Self::DiskLow | Self::MemoryLow => true,
+            Self::DiskSlow | Self::Starved => false,
         }
+    }
+
+    const fn hold(self) -> Duration {
+        if self.is_shortage() { Duration::ZERO } else { ALARM_HOLD }
     }
 }
 
@@ -120,19 +133,13 @@ struct Alarm {
 struct State {
     pace: Pace,
     usage: Usage,
+    /// `None` if the node has no budget.
+    memory: Option<Reading>,
     alarms: BTreeMap<Kind, Alarm>,
     /// Time of a sync on the best peer. Idle peers report none, so the last one is kept while the disk counts as slow.
     best_sync: Option<Duration>,
     /// The last report of each peer, and when it arrived.
     peers: BTreeMap<NodeId, (v1::NodeHealth, Instant)>,
-}
-
-fn level(report: &v1::NodeHealth) -> Level {
-    match (report.disk_exhausted, report.disk_low) {
-        (true, _) => Level::Exhausted,
-        (false, true) => Level::Low,
-        (false, false) => Level::Normal,
-    }
 }
 
 fn mib(bytes: u64) -> String {
@@ -142,11 +149,17 @@ fn mib(bytes: u64) -> String {
 
 impl State {
     fn is_slow(&self) -> bool {
-        self.alarms.keys().any(|&kind| kind != Kind::DiskLow)
+        self.alarms.keys().any(|kind| !kind.is_shortage())
     }
 
     fn low_since(&self) -> Option<Instant> {
-        self.alarms.get(&Kind::DiskLow).map(|alarm| alarm.raised)
+        let shortages = self.alarms.iter().filter(|(kind, _)| kind.is_shortage());
+        shortages.map(|(_, alarm)| alarm.raised).max()
+    }
+
+    fn shortage(&self) -> Shortage {
+        let is_memory_low = self.alarms.contains_key(&Kind::MemoryLow);
+        Shortage { disk: self.usage.level, is_memory_low }
     }
 
     fn reports(&self) -> impl Iterator<Item = &v1::NodeHealth> {
@@ -228,7 +241,7 @@ enum LogLine {
 #[derive(Debug)]
 pub struct Health {
     slow_sync: Duration,
-    /// True if this node or a peer is short of space. Otherwise a command need not take the lock.
+    /// True if this node or a peer is short of space or memory. Otherwise a command need not take the lock.
     any_low: AtomicBool,
     state: Mutex<State>,
     pub(crate) seal: Arc<Seal>,
@@ -263,18 +276,57 @@ impl Health {
     pub(crate) fn start_pulse(
         self: &Arc<Self>,
         store: &Arc<Store>,
+        budget: Option<Budget>,
         shutdown: CancellationToken,
     ) -> std::io::Result<PulseThread> {
-        self.pulse(Instant::now(), PULSE_INTERVAL, store.sync_totals(), store.disk_usage());
         let (health, store, stop) = (Arc::clone(self), Arc::clone(store), shutdown.clone());
+        let mut meter = budget.map(Meter::new);
+        let mut pulses = 0_u32;
+        let mut pulse = move || {
+            if let Some(meter) = &mut meter
+                && pulses.is_multiple_of(PULSES_PER_MEMORY_SAMPLE)
+            {
+                health.measure_memory(meter, &store);
+            }
+            pulses = pulses.wrapping_add(1);
+
+            let (syncs, usage) = (store.sync_totals(), store.disk_usage());
+            health.pulse(Instant::now(), PULSE_INTERVAL, syncs, usage);
+        };
+
+        pulse();
         let thread = std::thread::Builder::new().name("pulse".to_owned()).spawn(move || {
             while !stop.is_cancelled() {
                 std::thread::sleep(PULSE_INTERVAL);
-                let (syncs, usage) = (store.sync_totals(), store.disk_usage());
-                health.pulse(Instant::now(), PULSE_INTERVAL, syncs, usage);
+                pulse();
             }
         })?;
         Ok(PulseThread { stop: shutdown, thread: Some(thread) })
+    }
+
+    /// Measures the process, and tells the store how much memory its caches may take or must give up.
+    fn measure_memory(&self, meter: &mut Meter, store: &Store) {
+        let Some(resident) = kernel::resident_bytes() else { return };
+        let pressure = store.pressure();
+        let reading = meter.read(Sample { resident, cached: pressure.cached_bytes() });
+
+        pressure.set_spare_bytes(reading.spare_bytes);
+        if reading.spare_bytes < 0 {
+            kernel::stop_huge_pages();
+        }
+        self.record_memory(reading);
+    }
+
+    /// Records a measurement of memory, on which the next pulse acts.
+    pub fn record_memory(&self, reading: Reading) {
+        self.state().memory = Some(reading);
+
+        let Reading { budget, resident_bytes, used_bytes, .. } = reading;
+        for (what, bytes) in
+            [("budget", budget.bytes), ("resident", resident_bytes), ("used", used_bytes)]
+        {
+            self.metrics.memory_bytes.get_or_create(&WhatLabel { what }).set(gauge_value(bytes));
+        }
     }
 
     /// Takes a measurement, and updates the alarms. It was due `interval` after the last one.
@@ -283,11 +335,10 @@ impl Health {
         let stalled = state.pace.pulse(now, interval, syncs);
         state.usage = usage;
         state.peers.retain(|_, (_, heard)| now - *heard <= REPORT_AGE_MAX);
-        let any_low = usage.level > Level::Normal || state.reports().any(|peer| peer.disk_low);
-        self.any_low.store(any_low, Ordering::Relaxed);
         let lines = Kind::ALL.map(|kind| {
             let found = match kind {
                 Kind::DiskLow => state.disk_low(),
+                Kind::MemoryLow => state.memory.and_then(Reading::alarm),
                 Kind::DiskSlow => state.disk_slow(self.slow_sync),
                 Kind::Starved => state.starved(),
             };
@@ -296,6 +347,9 @@ impl Health {
             gauge.set(i64::from(state.alarms.contains_key(&kind)));
             line
         });
+        let shortages = state.reports().map(Shortage::of_peer).chain([state.shortage()]);
+        let any_low = shortages.map(Shortage::level).max() > Some(Level::Normal);
+        self.any_low.store(any_low, Ordering::Relaxed);
         // The log may be on the disk that hangs.
         drop(state);
         let seal_alarm = self.seal.alarm();
@@ -322,6 +376,7 @@ impl Health {
         v1::NodeHealth {
             disk_low: state.usage.level >= Level::Low,
             disk_exhausted: state.usage.level == Level::Exhausted,
+            memory_low: state.shortage().is_memory_low,
             slow: state.is_slow(),
             sync_us: state.pace.worst_sync().map(micros),
             stalled_percent: state.pace.stalled_percent(),
@@ -360,7 +415,7 @@ impl Health {
         let state = self.state();
         let Some((peer, heard)) = state.peers.get(&node) else { return false };
         let is_current = state.low_since().is_none_or(|since| *heard >= since + REPORT_DELAY);
-        let (own, other) = (state.usage.level, level(peer));
+        let (own, other) = (state.shortage().level(), Shortage::of_peer(peer).level());
         let yields = state.is_slow() || (self.is_drained() && !peer.leaders_drained);
         is_current && !peer.slow && (other < own || (other == own && yields))
     }
@@ -369,7 +424,7 @@ impl Health {
     pub fn is_worse(&self, node: NodeId) -> bool {
         let state = self.state();
         let Some((peer, _)) = state.peers.get(&node) else { return false };
-        let (own, other) = (state.usage.level, level(peer));
+        let (own, other) = (state.shortage().level(), Shortage::of_peer(peer).level());
         !state.is_slow() && (other > own || (other == own && peer.slow))
     }
 }
@@ -408,26 +463,24 @@ impl Admission for Health {
         if !self.any_low.load(Ordering::Relaxed) {
             return None;
         }
-        let refused_from = match command.growth() {
-            Growth::Grows => Level::Low,
-            Growth::Upkeep => Level::Exhausted,
-        };
         let voters = voters();
         let state = self.state();
-        let peers = voters.iter().filter_map(|node| state.peers.get(node));
+        let own = state.shortage().refusal(command);
+
         // Nodes that don't answer are left out: the shard then depends on the others.
-        let mut levels: Vec<Level> = peers.map(|(report, _)| level(report)).collect();
-        levels.push(state.usage.level);
-        levels.sort_unstable();
-        let of_majority = levels[(voters.len() / 2).min(levels.len() - 1)];
-        if of_majority >= refused_from {
-            Some(Retry::DiskLow)
-        } else if state.usage.level < refused_from {
-            None
-        } else if state.low_since().is_some_and(|since| now - since < HANDOVER_WAIT_MAX) {
-            Some(Retry::Unavailable { after_ms: HANDOVER_RETRY_MS })
-        } else {
-            Some(Retry::DiskLow)
+        let peers = voters.iter().filter_map(|node| state.peers.get(node));
+        let mut verdicts: Vec<Option<Retry>> =
+            peers.map(|(report, _)| Shortage::of_peer(report).refusal(command)).collect();
+        verdicts.push(own);
+        verdicts.sort_by_key(Option::is_some);
+        let of_majority = verdicts[(voters.len() / 2).min(verdicts.len() - 1)];
+
+        let may_hand_over = state.low_since().is_some_and(|since| now - since < HANDOVER_WAIT_MAX);
+        match (of_majority, own) {
+            (None, Some(_)) if may_hand_over => {
+                Some(Retry::Unavailable { after_ms: HANDOVER_RETRY_MS })
+            }
+            _ => own.or(of_majority),
         }
     }
 }

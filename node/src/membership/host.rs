@@ -23,6 +23,7 @@ use tokio_util::sync::CancellationToken;
 use crate::base::change_bytes::change_bytes;
 use crate::base::clock::Clock;
 use crate::base::config::{Config, TestLimits};
+use crate::base::memory::Budget;
 use crate::base::meta::{Map, Shard};
 use crate::base::metrics::Metrics;
 use crate::base::version::Versions;
@@ -199,6 +200,8 @@ pub(crate) fn tuning(config: &Config, groups: usize) -> store::Tuning {
         change_bytes: ChangeBytes(change_bytes),
         event_cache_bytes: (event_cache_kib << 10) / groups,
         user_cache_bytes: config.user_cache_bytes / groups,
+        cache_floors: config.memory.map(|budget| budget.floors(groups)).unwrap_or_default(),
+        engine_memory: config.memory.map(Budget::engine).unwrap_or_default(),
         inventory: rowlock_core::Config { clock_bound_ms },
         ..store::Tuning::default()
     }

@@ -37,6 +37,21 @@ use crate::engine::mark::{LostLog, Mark};
 /// Default limit of the files that an engine keeps open.
 pub const OPEN_FILES_MAX: u32 = 5_000;
 
+/// Sizes of the engine's caches and buffers. A node derives them from its memory budget.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Memory {
+    /// The cache for the state and its index. The log and the feed share another of a quarter of this size.
+    pub block_cache_bytes: usize,
+    /// The write buffer of each space.
+    pub write_buffer_bytes: usize,
+}
+
+impl Default for Memory {
+    fn default() -> Self {
+        Self { block_cache_bytes: 128 << 20, write_buffer_bytes: 32 << 20 }
+    }
+}
+
 /// Error of a storage engine. Every one is a fault.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {

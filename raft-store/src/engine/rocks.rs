@@ -19,13 +19,12 @@ use rocksdb::{
 use super::mark::keeper::Keeper;
 use super::mark::logs::Room;
 use super::mark::{LostLog, Mark};
-use super::{Batch, Engine, Error, OPEN_FILES_MAX, Op, Pace, Rows, View, scrub, wal};
+use super::{Batch, Engine, Error, Memory, OPEN_FILES_MAX, Op, Pace, Rows, View, scrub, wal};
 use crate::engine::keys::{KeyRange, Space};
 
 /// Total size of write-ahead logs at which RocksDB flushes the idle column families. Otherwise one vote that is never
 /// written again would pin every log file after it.
 const WAL_BYTES_MAX: u64 = 64 << 20;
-const WRITE_BUFFER_BYTES: usize = 32 << 20;
 /// A flush that is this many times overdue is urgent: memory and the time of a restart grow with the memtables.
 const URGENT_FACTOR: u64 = 4;
 /// With [`Setup::caller_flushes`], RocksDB flushes by itself only at this many times the usual limits.
@@ -47,9 +46,6 @@ const WRITE_BUFFERS_MAX: i32 = 3;
 const LEVEL_0_FILES: i32 = 12;
 /// Size up to which the state has one level below level 0. Each further level rewrites a row up to ten times.
 const STATE_BASE_BYTES: u64 = 1 << 30;
-/// Size of the block cache for the state and its index. It holds their index and filter blocks too, which grow with the
-/// number of rows and would otherwise all be in memory. Blocks that it lacks come from the kernel's page cache.
-const BLOCK_CACHE_BYTES: usize = 128 << 20;
 /// About one in a hundred reads of an absent row passes a table's filter. Each registration reads absent rows.
 const FILTER_BITS_PER_KEY: f64 = 10.0;
 /// Most bytes that a `WriteBatch` adds to a key and its value: a tag, the column family and two lengths.
@@ -94,6 +90,9 @@ pub struct Setup {
     /// Size of each column family's memtable. When it is full, it is flushed to a table file and the write-ahead log is
     /// rotated.
     pub write_buffer_bytes: usize,
+    /// Size of the block cache for the state and its index. It holds their index and filter blocks too, which grow with
+    /// the number of rows and would otherwise all be in memory. Blocks that it lacks come from the kernel's page cache.
+    pub block_cache_bytes: usize,
     /// Limit of files that RocksDB keeps open; others are opened when they are read. Without a limit it would keep all
     /// open, and a large database would leave the process no file descriptor for its next log.
     pub open_files_max: u32,
@@ -121,9 +120,11 @@ pub(crate) struct FlushDue {
 
 impl Default for Setup {
     fn default() -> Self {
+        let Memory { block_cache_bytes, write_buffer_bytes } = Memory::default();
         Self {
             recovery: Recovery::default(),
-            write_buffer_bytes: WRITE_BUFFER_BYTES,
+            write_buffer_bytes,
+            block_cache_bytes,
             open_files_max: OPEN_FILES_MAX,
             caller_flushes: false,
             keeps_logs: false,
@@ -200,9 +201,9 @@ fn options(dir: &Path, setup: Setup) -> Result<Options, Error> {
 }
 
 /// Returns the options of tables from which single rows are read. A program without them reads such tables too.
-fn point_read_tables() -> BlockBasedOptions {
+fn point_read_tables(cache_bytes: usize) -> BlockBasedOptions {
     let mut tables = BlockBasedOptions::default();
-    tables.set_block_cache(&Cache::new_lru_cache(BLOCK_CACHE_BYTES));
+    tables.set_block_cache(&Cache::new_lru_cache(cache_bytes));
     tables.set_bloom_filter(FILTER_BITS_PER_KEY, false);
     tables.set_cache_index_and_filter_blocks(true);
 
@@ -216,15 +217,27 @@ fn point_read_tables() -> BlockBasedOptions {
     tables
 }
 
+/// Returns the options of tables that are read in order. They have a cache of their own, so that a follower or a consumer
+/// that catches up does not push the state's blocks out.
+fn scanned_tables(cache_bytes: usize) -> BlockBasedOptions {
+    let mut tables = BlockBasedOptions::default();
+    tables.set_block_cache(&Cache::new_lru_cache(cache_bytes));
+    tables
+}
+
 fn space_options(
     space: Space,
     write_buffer_bytes: usize,
     point_reads: &BlockBasedOptions,
+    scans: &BlockBasedOptions,
 ) -> Result<Options, Error> {
     let mut options = Options::default();
     match space {
         // Each group appends its rows in the order of their keys.
-        Space::Log | Space::Feed => options = options.get_options_from_string(HINT_BY_GROUP)?,
+        Space::Log | Space::Feed => {
+            options = options.get_options_from_string(HINT_BY_GROUP)?;
+            options.set_block_based_table_factory(scans);
+        }
         Space::Meta | Space::State => {
             options.set_block_based_table_factory(point_reads);
             options.set_max_bytes_for_level_base(STATE_BASE_BYTES);
@@ -306,9 +319,10 @@ impl RocksEngine {
 
         let memtable_bytes = setup.write_buffer_bytes * usize::from(setup.limit_factor());
         let mut spaces = Vec::new();
-        let point_reads = point_read_tables();
+        let point_reads = point_read_tables(setup.block_cache_bytes);
+        let scans = scanned_tables(setup.block_cache_bytes / 4);
         for space in Space::ALL {
-            let options = space_options(space, memtable_bytes, &point_reads)?;
+            let options = space_options(space, memtable_bytes, &point_reads, &scans)?;
             spaces.push(ColumnFamilyDescriptor::new(space.name(), options));
         }
 

@@ -68,12 +68,13 @@ async fn load(received: Received) -> Result<(State, Received), Error> {
 fn load_blocking(received: &Received) -> Result<State, Fault> {
     let Received { group, generation, revision, .. } = received;
     let disk = &group.disk;
-    let bytes_max = group.event_cache_bytes;
+    let limits = &group.cache_limits;
     let mut batch = Batch::default();
     received.index.finish(&mut batch);
     disk.write("write a snapshot's rows", &batch)?;
 
-    let mut state = load_state(disk, group.config, group.id, *generation, *revision, bytes_max)?;
+    group.make_room_for_snapshot();
+    let mut state = load_state(disk, group.config, group.id, *generation, *revision, limits)?;
     if is_injected(Bug::SnapshotKeysLost) {
         state.forget_keys();
     }
@@ -128,9 +129,11 @@ fn replace_live_state(group: &Group, applied: Applied, state: State, feed: Rows)
         group.log.purged_in_batch(upto);
     }
 
+    let old_state;
     let progress = {
         let mut live = group.write();
-        live.state = state;
+        old_state = std::mem::replace(&mut live.state, state);
+        live.report_cache_size();
         live.applied = applied.log_id;
         live.membership = applied.membership.clone();
         live.tail = Tail::at(applied.revision);
@@ -138,6 +141,7 @@ fn replace_live_state(group: &Group, applied: Applied, state: State, feed: Rows)
         live.generation = applied.generation;
         live.backlog.clear();
         live.halted = None;
+        live.freed = None;
         Progress {
             applied: applied.log_id,
             revision: applied.revision,
@@ -152,4 +156,8 @@ fn replace_live_state(group: &Group, applied: Applied, state: State, feed: Rows)
     disk_state.applied = applied;
     disk_state.has_snapshot = true;
     group.progress.send_replace(progress);
+
+    // Freeing the events takes time, so it happens outside both locks.
+    drop(disk_state);
+    drop(old_state);
 }

@@ -49,6 +49,7 @@ use crate::state::applied::{self, Applied};
 use crate::state::backlog::Backlog;
 use crate::state::cut::Cuts;
 use crate::state::deferral::Deferral;
+use crate::state::pressure::CacheLimits;
 use crate::state::residency::{self, Cache, load_state};
 use crate::state::write_behind::Waker;
 use crate::state::{index, repair, row_cache, unapplied};
@@ -108,11 +109,19 @@ pub(crate) struct Live {
     /// Number of commands since every invariant was last checked.
     pub(crate) unchecked: usize,
     pub(crate) halted: Option<Halted>,
+    /// The cluster version of a state that was freed for a snapshot. Meanwhile `state` is empty, and `halted` keeps
+    /// readers and flushes away from it.
+    pub(crate) freed: Option<ClusterVersion>,
     /// Indexes of entries whose commands must never be applied: one for each skip that an operator has prepared.
     pub(crate) skips: BTreeSet<u64>,
 }
 
 impl Live {
+    /// Returns the halt that needs a repair. A freed state needs none.
+    pub(crate) fn lasting_halt(&self) -> Option<Halted> {
+        self.halted.clone().filter(|_| self.freed.is_none())
+    }
+
     /// Returns true if the group should be flushed before its interval is over.
     pub(crate) fn wants_flush(&self) -> bool {
         self.backlog.is_full(self.state.dirty_records())
@@ -155,10 +164,7 @@ pub(crate) struct Group {
     pub(crate) config: rowlock_core::Config,
     pub(crate) retention: Retention,
     pub(crate) change_bytes: ChangeBytes,
-    /// Memory limit for events.
-    pub(crate) event_cache_bytes: u64,
-    /// Memory limit for the rows that are read on demand.
-    pub(crate) user_cache_bytes: u64,
+    pub(crate) cache_limits: CacheLimits,
     /// Number of readers for which no row may be evicted.
     pub(crate) eviction_pauses: AtomicUsize,
     /// Invariants are checked after each entry.
@@ -193,8 +199,7 @@ pub(crate) struct Parts {
     pub(crate) config: rowlock_core::Config,
     pub(crate) retention: Retention,
     pub(crate) change_bytes: ChangeBytes,
-    pub(crate) event_cache_bytes: u64,
-    pub(crate) user_cache_bytes: u64,
+    pub(crate) cache_limits: CacheLimits,
     pub(crate) checked: bool,
     pub(crate) version_max: ClusterVersion,
     pub(crate) waker: Waker,
@@ -241,8 +246,8 @@ fn check_version(
 
 impl Group {
     pub(crate) fn open(parts: Parts) -> Result<Arc<Self>, Fault> {
-        let Parts { id, disk, syncer, config, retention, user_cache_bytes, .. } = parts;
-        let Parts { change_bytes, event_cache_bytes, checked, version_max, waker, .. } = parts;
+        let Parts { id, disk, syncer, config, retention, cache_limits, .. } = parts;
+        let Parts { change_bytes, checked, version_max, waker, .. } = parts;
 
         let applied = match disk.get(Space::Meta, &keys::meta(id, Meta::Applied))? {
             Some(stored) => Applied::decode(&stored).map_err(|error| {
@@ -265,7 +270,7 @@ impl Group {
         index::ensure(&disk, id, &applied)?;
 
         let Applied { generation, revision, .. } = applied;
-        let state = load_state(&disk, config, id, generation, revision, event_cache_bytes)?;
+        let state = load_state(&disk, config, id, generation, revision, &cache_limits)?;
         let feed = Rows::open(&disk, retention, id, applied.generation, applied.feed_floor)?;
 
         let progress = Progress {
@@ -283,8 +288,6 @@ impl Group {
             config,
             retention,
             change_bytes,
-            event_cache_bytes,
-            user_cache_bytes,
             eviction_pauses: AtomicUsize::new(0),
             checked,
             version_max,
@@ -302,11 +305,12 @@ impl Group {
                 applied: applied.log_id,
                 membership: applied.membership.clone(),
                 backlog: Backlog::new(parts.node),
-                cache: Cache::new(event_cache_bytes),
+                cache: Cache::new(&cache_limits.pressure),
                 rows: row_cache::Counters::default(),
                 installing: false,
                 unchecked: 0,
                 halted: None,
+                freed: None,
                 skips,
             }),
             progress: watch::Sender::new(progress),
@@ -321,6 +325,7 @@ impl Group {
                 batch: Batch::default(),
             }),
             log,
+            cache_limits,
         }))
     }
 
@@ -341,6 +346,31 @@ impl Group {
         let mut disk_state = self.disk_state();
         disk_state.installing = installing;
         self.write().installing = installing;
+    }
+
+    /// Frees the state in memory if the snapshot that replaces it may not fit beside it. Events with holds can't be
+    /// evicted, so a full node would otherwise run out of memory at this step after every restart. The disk keeps the old
+    /// state, and the log keeps what was not flushed.
+    pub(crate) fn make_room_for_snapshot(&self) {
+        let old_state = {
+            let mut disk_state = self.disk_state();
+            let mut live = self.write();
+            let has_room = self.cache_limits.pressure.has_room_for(live.state.resident_bytes());
+            if has_room || live.halted.is_some() {
+                return;
+            }
+
+            let index = live.applied.map_or(0, |applied| applied.index + 1);
+            live.halted = Some(Halted { index, text: "a snapshot is being installed".into() });
+            live.freed = Some(live.state.version());
+            disk_state.installing = true;
+            live.installing = true;
+            std::mem::replace(&mut live.state, State::new(self.config))
+        };
+
+        // Freeing the events takes time, so it happens outside both locks.
+        drop(old_state);
+        self.write().report_cache_size();
     }
 
     pub(crate) fn persisted(&self) -> Option<u64> {
@@ -455,7 +485,7 @@ impl Group {
             if disk_state.installing || live.halted.is_some() {
                 return Ok(());
             }
-            live.evict()
+            live.evict(&self.cache_limits)
         };
         // Freeing the events takes time, so it happens outside both locks.
         drop(evicted);
@@ -465,6 +495,8 @@ impl Group {
     /// Counts a round of the write-behind thread, and returns true if the group should be flushed in it.
     pub(crate) fn is_flush_due(&self, ends_interval: bool) -> bool {
         let mut live = self.write();
+        live.report_cache_size();
+
         let records = live.state.dirty_records();
         live.backlog.is_due(records, ends_interval)
     }

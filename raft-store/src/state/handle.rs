@@ -184,7 +184,8 @@ impl StateHandle {
 
     /// Returns the cluster version in force, even if the group is halted.
     pub fn version(&self) -> ClusterVersion {
-        self.group.read().state.version()
+        let live = self.group.read();
+        live.freed.unwrap_or_else(|| live.state.version())
     }
 
     pub fn applied_index(&self) -> Option<u64> {
@@ -229,7 +230,7 @@ impl StateHandle {
 
     /// Returns the reason why the group is halted, if it is.
     pub fn halted(&self) -> Option<Halted> {
-        self.group.read().halted.clone()
+        self.group.read().lasting_halt()
     }
 
     /// Returns up to `max` changes after `revision`, oldest first. Only an empty result means that there are no more,

@@ -12,6 +12,7 @@ pub mod deferral;
 pub(crate) mod group;
 pub(crate) mod handle;
 pub(crate) mod index;
+pub mod pressure;
 pub mod repair;
 pub mod residency;
 pub mod row_cache;

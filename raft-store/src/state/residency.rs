@@ -1,7 +1,8 @@
 //! Eviction and loading of events: the disk side of the core's `state/eviction.rs`.
 //!
 //! ```text
-//! each interval, and a requested flush ──> evict idle events until the cache is within its limit
+//! each interval, and a requested flush ──> evict idle events until the cache is within its limit,
+//!                                          and further while the node is short of memory
 //! apply, audit: the event is cold ──> load it under the lock
 //! read: the event is cold ──> read it outside the lock, then insert it
 //! periodically: its sale begins soon ──> read it ahead
@@ -17,6 +18,7 @@
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
+use std::sync::Arc;
 
 use rowlock_core::codec::record_key::{BODY_TAGS, EventNo, Tag, event_prefixes};
 use rowlock_core::codec::{self, EventRecord, RetentionRecord, ShardRecord};
@@ -35,12 +37,15 @@ use crate::engine::keys::{self, Generation, KeyRange, Meta, Space};
 use crate::engine::{self, Pace, View};
 use crate::state::applied::{self, Applied};
 use crate::state::group::{Corruption, Group, Halted, Live};
+use crate::state::pressure::{CacheLimits, Pressure, Share};
 use crate::state::stored_rows::{self, StoredRows};
 
 /// Bytes of rows that a digest reads at a time.
 const DIGEST_BYTES: usize = 1 << 20;
 /// Maximum number of events that one read-ahead loads.
 const READ_AHEAD_MAX: usize = 64;
+/// While a state is loaded, events are evicted each time that at least this much has been added.
+const LOAD_STEP_BYTES_MIN: u64 = 1 << 20;
 
 /// The reason why a state can't be read now.
 #[derive(Debug, thiserror::Error)]
@@ -101,18 +106,18 @@ impl StateDigest {
     }
 }
 
-/// Size limit and counters of a group's event cache.
+/// Reported size and counters of a group's event cache.
 #[derive(Debug)]
 pub(crate) struct Cache {
-    pub(crate) bytes_max: u64,
+    share: Share,
     pub(crate) hits: u64,
     pub(crate) loads: u64,
     pub(crate) evictions: u64,
 }
 
 impl Cache {
-    pub(crate) const fn new(bytes_max: u64) -> Self {
-        Self { bytes_max, hits: 0, loads: 0, evictions: 0 }
+    pub(crate) fn new(pressure: &Arc<Pressure>) -> Self {
+        Self { share: Share::new(pressure), hits: 0, loads: 0, evictions: 0 }
     }
 }
 
@@ -198,7 +203,16 @@ fn load_rows(
         .map_or(Ok(()), |corruption| Err(disk.raise_damage("load the shard's state", corruption)))
 }
 
-/// Loads the state of a generation. It loads and evicts event by event, so that memory use stays within `bytes_max`.
+/// Evicts the events that exceed the cache's limit, or for which the node lacks memory.
+fn evict_excess(state: &mut State, limits: &CacheLimits) -> Vec<Left> {
+    let mut evicted = state.evict_over(limits.event_bytes);
+    if let Some(aim) = limits.pressure.aim(state.resident_bytes()) {
+        evicted.extend(state.evict_down_to(aim, limits.floors.event_bytes));
+    }
+    evicted
+}
+
+/// Loads the state of a generation. It evicts events as it goes, so that memory use stays within `limits`.
 /// Of the rows that are read on demand it touches only the seat maps of current events, so the others take no time.
 pub(crate) fn load_state(
     disk: &Disk,
@@ -206,7 +220,7 @@ pub(crate) fn load_state(
     group: ShardId,
     generation: Generation,
     revision: u64,
-    bytes_max: u64,
+    limits: &CacheLimits,
 ) -> Result<State, Fault> {
     let mut stored = StoredRows::latest(disk, group, generation);
     let state = State::with_rows_on_disk(config, &mut stored);
@@ -254,11 +268,21 @@ pub(crate) fn load_state(
     let KeyRange { to, .. } = KeyRange::prefix(&prefix);
     load_rows(disk, &prefix, &KeyRange { from, to }, &mut load)?;
 
-    // Evicting after each event lets a shard open even if its events don't all fit in memory.
+    // Evicting on the way lets a shard open even if its events don't all fit in memory, or if the state that a snapshot
+    // replaces is still there. An eviction looks at every event, so one after each event would take quadratic time.
+    let mut share = Share::new(&limits.pressure);
+    let step_bytes =
+        limits.floors.event_bytes.min(limits.event_bytes / 10).max(LOAD_STEP_BYTES_MIN);
+    let mut kept_bytes = 0;
     for no in state.event_numbers() {
         load_event(&mut state, disk, group, generation, no)?;
-        drop(state.evict_over(bytes_max));
+        if state.resident_bytes() >= kept_bytes + step_bytes {
+            share.report(&state);
+            drop(evict_excess(&mut state, limits));
+            kept_bytes = state.resident_bytes();
+        }
     }
+    drop(evict_excess(&mut state, limits));
 
     state
         .finish_load_without(archived.len() as u64)
@@ -291,15 +315,22 @@ impl Live {
     }
 
     /// Evicts events beyond the memory limit. Drop the result after releasing the lock, since that takes time.
-    pub(crate) fn evict(&mut self) -> Vec<Left> {
-        let evicted = self.state.evict_over(self.cache.bytes_max);
+    pub(crate) fn evict(&mut self, limits: &CacheLimits) -> Vec<Left> {
+        self.report_cache_size();
+        let evicted = evict_excess(&mut self.state, limits);
         self.cache.evictions += evicted.len() as u64;
+        self.report_cache_size();
         evicted
     }
 
+    /// Tells the node how much this state has in its caches.
+    pub(crate) fn report_cache_size(&mut self) {
+        self.cache.share.report(&self.state);
+    }
+
     /// Evicts events to make room for others whose sale begins soon. Drop the result after releasing the lock, too.
-    fn make_room(&mut self) -> Vec<Left> {
-        let evicted = self.state.make_room(self.cache.bytes_max);
+    fn make_room(&mut self, bytes_max: u64) -> Vec<Left> {
+        let evicted = self.state.make_room(bytes_max);
         self.cache.evictions += evicted.len() as u64;
         evicted
     }
@@ -466,10 +497,18 @@ impl Group {
     pub(crate) fn read_ahead(&self) -> Result<(), Fault> {
         let Ok(soon) = self.read_of(None, State::cold_before_sale) else { return Ok(()) };
 
-        let has_room = |state: &State| state.resident_bytes() < self.event_cache_bytes / 10 * 9;
+        // During a shortage, these events can only take the place of others.
+        let limits = &self.cache_limits;
+        let mut bytes_max = limits.event_bytes;
+        if limits.pressure.is_short() {
+            let resident_bytes = self.read().state.resident_bytes();
+            bytes_max = bytes_max.min(resident_bytes.max(limits.floors.event_bytes));
+        }
+
+        let has_room = |state: &State| state.resident_bytes() < bytes_max / 10 * 9;
         if !soon.is_empty() && matches!(self.read_of(None, has_room), Ok(false)) {
             // Halted or installing: there is nothing to read ahead for.
-            drop(self.with_both_locks(|live| Ok(live.make_room())));
+            drop(self.with_both_locks(|live| Ok(live.make_room(bytes_max))));
         }
 
         for no in soon.into_iter().take(READ_AHEAD_MAX) {

@@ -251,7 +251,9 @@ impl Group {
 
     /// Evicts rows beyond the memory limit, in steps between which commands go on.
     pub(crate) fn evict_rows(&self) -> Result<(), Fault> {
-        if self.read().state.cached_rows().bytes <= self.user_cache_bytes {
+        let bytes = self.read().state.cached_rows().bytes;
+        let bytes_max = self.cache_limits.user_bytes_now(bytes);
+        if bytes <= bytes_max {
             return Ok(());
         }
 
@@ -268,7 +270,7 @@ impl Group {
                     return Ok(());
                 }
 
-                let evicted = live.state.evict_rows(self.user_cache_bytes);
+                let evicted = live.state.evict_rows(bytes_max);
                 live.rows.evictions += evicted.entries;
                 evicted
             };
@@ -305,7 +307,7 @@ impl Group {
 
         Usage {
             bytes: size.bytes,
-            bytes_max: self.user_cache_bytes,
+            bytes_max: self.cache_limits.user_bytes_now(size.bytes),
             entries: size.entries,
             users: live.state.user_count(),
             loads,

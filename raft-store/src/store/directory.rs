@@ -22,7 +22,10 @@ const COPY_STEP_BYTES: usize = 1 << 20;
 impl Store {
     /// Opens the store in `config.dir`, or creates it.
     pub fn open(config: Config) -> Result<Self, Error> {
-        let setup = Setup { open_files_max: config.tuning.open_files_max, ..Setup::default() };
+        let engine::Memory { block_cache_bytes, write_buffer_bytes } = config.tuning.engine_memory;
+        let open_files_max = config.tuning.open_files_max;
+        let setup =
+            Setup { block_cache_bytes, write_buffer_bytes, open_files_max, ..Setup::default() };
         Self::open_with(config, setup)
     }
 

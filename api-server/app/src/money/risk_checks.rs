@@ -179,7 +179,7 @@ pub(crate) async fn withhold_if_risky(app: &App, booking: &Booking) -> Result<bo
     match noted {
         Ok(_) => Ok(true),
         // A retry would fail too, and all later notifications would wait for it.
-        Err(error) if error.code().is_some() || error.is_disk_low() => Ok(false),
+        Err(error) if error.code().is_some() || error.is_short_of_room() => Ok(false),
         Err(error) => Err(error),
     }
 }

@@ -130,6 +130,7 @@ fn unavailable_error_has_the_code_of_the_last_outcome_and_its_released_text() {
     for (outcome, code, text) in [
         (Outcome::Overloaded { after: Duration::ZERO }, UnavailableCode::Overloaded, "overloaded"),
         (Outcome::DiskLow, UnavailableCode::DiskLow, "disk-low"),
+        (Outcome::MemoryLow, UnavailableCode::MemoryLow, "memory-low"),
         (Outcome::Sealed, UnavailableCode::Sealed, "sealed"),
     ] {
         route.next(ASKED, &outcome, 0);

@@ -38,7 +38,7 @@ use crate::status::{self, Status};
 /// Deadline for a node's log lines, which may be megabytes.
 const COLLECT_WAIT: Duration = Duration::from_secs(10);
 /// Alarms whose details consist of measurements.
-const SAFE_ALARMS: &[&str] = &["disk-low", "disk-slow", "starved"];
+const SAFE_ALARMS: &[&str] = &["disk-low", "memory-low", "disk-slow", "starved"];
 const REDACTED: &str = "<redacted>";
 
 /// Contents of a bundle.

@@ -96,6 +96,7 @@ impl Cluster {
             initial_version: *self.initial_versions.get(&id).unwrap_or(&ClusterVersion::NEWEST),
             clock_bound: Duration::from_millis(250),
             disk: rowlock_node::config::DiskLimits::default(),
+            memory: None,
             event_cache_mib: self.event_cache_mib,
             user_cache_bytes: self.event_cache_mib << 20,
             archive_pinned_mib: 64,

@@ -120,6 +120,22 @@ impl State {
         evicted
     }
 
+    /// Evicts the least recently used events until at most `aim` bytes are in use, but spares the last `spared_bytes` of
+    /// those that could be evicted. Events with holds may exceed `aim` alone, and an event that is busy at the doors would
+    /// then be read again after every eviction. The caller must meet the conditions of `evict_over`.
+    pub fn evict_down_to(&mut self, aim: u64, spared_bytes: u64) -> Vec<Left> {
+        if self.resident_bytes <= aim.max(spared_bytes) {
+            return Vec::new();
+        }
+
+        let dirty = self.outbox.dirty.events();
+        let resident = self.events.values().filter(|event| event.residency.bytes > 0);
+        let pinned = resident.filter(|event| !event.can_evict(&dirty));
+        let pinned_bytes: u64 = pinned.map(|event| event.residency.bytes).sum();
+
+        self.evict_idle(aim.max(pinned_bytes.saturating_add(spared_bytes)), &dirty, true)
+    }
+
     /// Evicts events whose sale is not about to start, until at most 80 % of `bytes_max` is in use. This leaves room to
     /// load events before their sale starts. The caller must meet the conditions of `evict_over`.
     pub fn make_room(&mut self, bytes_max: u64) -> Vec<Left> {

@@ -316,7 +316,7 @@ async fn record_success(app: &App, payment: &Payment) -> Result<(), Error> {
         read => read.map(drop),
     };
     match recorded {
-        Err(error) if error.code().is_none() && !error.is_disk_low() => Err(Error::Unknown),
+        Err(error) if error.code().is_none() && !error.is_short_of_room() => Err(Error::Unknown),
         Ok(()) | Err(_) => Ok(()),
     }
 }

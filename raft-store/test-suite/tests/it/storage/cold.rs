@@ -9,6 +9,7 @@ use rowlock_core::{ARCHIVE_AFTER_MS, MoneyFilter, State};
 use rowlock_proto::ids::EventId;
 use rowlock_raft_store::engine::memory::MemEngine;
 use rowlock_raft_store::failpoint::{self, Point};
+use rowlock_raft_store::pressure::Floors;
 use rowlock_raft_store::residency::Residency;
 use rowlock_raft_store::store::{Store, Tuning};
 use rowlock_raft_store::types::Entry;
@@ -171,6 +172,51 @@ fn commands_go_on_while_a_state_is_audited() {
         failpoint::disarm();
         assert!(state.applied_index() > before, "{point:?}");
     }
+}
+
+#[test]
+fn shortage_of_memory_evicts_idle_events_above_the_floor_and_changes_no_answer() {
+    run(async {
+        for (event_bytes, is_spared) in [(0, false), (1 << 20, true)] {
+            let cache_floors = Floors { event_bytes, user_bytes: 0 };
+            let tuning = Tuning { cache_floors, ..manual_flush() };
+            let store = Store::open_on(Arc::new(MemEngine::new()), identity(1), tuning).unwrap();
+            store.pressure().set_spare_bytes(-(1 << 30));
+            let mut short = Replica::of(store, 1).unwrap();
+            let mut plain = Replica::open(Arc::new(MemEngine::new())).unwrap();
+
+            for (entry, is_idle) in entries() {
+                live(&mut plain, &entry).await;
+                live(&mut short, &entry).await;
+                assert_eq!(short.state.digest().unwrap(), plain.state.digest().unwrap());
+
+                let Residency { bytes, cold_events, .. } = short.state.residency();
+                assert_eq!(cold_events, u64::from(is_idle && !is_spared), "{:?}", entry.log_id);
+                let cached_bytes = bytes + short.state.user_cache().bytes;
+                assert_eq!(short.store.pressure().cached_bytes(), cached_bytes);
+            }
+        }
+    });
+}
+
+#[test]
+fn group_that_opens_during_a_shortage_leaves_idle_events_on_disk() {
+    run(async {
+        let engine = MemEngine::new();
+        let mut replica = Replica::open(Arc::new(engine.clone())).unwrap();
+        for (entry, _) in entries() {
+            live(&mut replica, &entry).await;
+        }
+        replica.state.flush().unwrap();
+        drop(replica);
+
+        for (spare_bytes, cold_events) in [(0, 0), (-(1 << 30), 1)] {
+            let engine = Arc::new(engine.clone());
+            let store = Store::open_on(engine, identity(1), manual_flush()).unwrap();
+            store.pressure().set_spare_bytes(spare_bytes);
+            assert_eq!(Replica::of(store, 1).unwrap().state.residency().cold_events, cold_events);
+        }
+    });
 }
 
 /// This also works if memory is full: events that are not about to be sold make room.

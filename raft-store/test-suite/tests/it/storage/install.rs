@@ -61,6 +61,34 @@ pub(super) async fn install(replica: &mut Replica, chunks: &[Bytes]) -> Result<(
     Ok(())
 }
 
+#[test]
+fn replica_that_is_short_of_memory_never_holds_two_states() {
+    run(async {
+        let (_, chunks) = chunks().await;
+        for (spare_bytes, keeps_old_state) in [(1 << 30, true), (0, false)] {
+            let mut replica = Replica::open(Arc::new(MemEngine::new())).unwrap();
+            live_to(&mut replica, OLD).await.unwrap();
+            replica.store.pressure().set_spare_bytes(spare_bytes);
+
+            let (state, version) = (replica.state.clone(), replica.state.version());
+            let (seen, has_seen) = std::sync::mpsc::channel();
+            failpoint::arm(Point::SnapshotLoaded, move || {
+                assert_eq!((state.halted(), state.version()), (None, version));
+                state.flush().unwrap();
+                seen.send((state.residency().bytes > 0, state.read(|_| ()).is_ok())).unwrap();
+            });
+            install(&mut replica, &chunks).await.unwrap();
+            failpoint::disarm();
+            assert_eq!(has_seen.try_recv(), Ok((keeps_old_state, keeps_old_state)));
+
+            let mut leader = Replica::open(Arc::new(MemEngine::new())).unwrap();
+            live_to(&mut leader, STORY).await.unwrap();
+            assert_eq!(replica.digest(), leader.digest());
+            assert_eq!(replica.state.audit().unwrap(), Vec::<String>::new());
+        }
+    });
+}
+
 /// Generations that have rows.
 pub(super) fn generations(engine: &dyn Engine, space: Space) -> Vec<u32> {
     let mut found = Vec::new();
@@ -282,7 +310,7 @@ fn a_saved_state_begins_another_group() {
         let places = (1..=5)
             .map(|id| (id, ReplicaLocation { node: id, ..ReplicaLocation::default() }))
             .collect();
-        let restore = Restore { moment_ms: 77, now_ms: 99, is_lossless: false };
+        let restore = Restore { moment_ms: 77, now_ms: 99, is_lossless: false, old_cluster: None };
         let (vote, snapshot) = receiver.finish_as_bootstrap(places, restore).unwrap();
         let last = snapshot.meta.last_log_id.unwrap();
         assert_eq!((last.index, last.leader_id), (moment.index, vote.leader_id));
@@ -302,9 +330,9 @@ fn a_saved_state_begins_another_group() {
             assert_eq!(restores.backup_revisions, [moment.revision]);
             assert!(restores.chain.changes > 0, "the head at the restore is kept");
         }
-        // Consumers of the old feed are told that they missed something.
+        // Readers of the old feed are told where it goes on.
         let missed = new.state.feed_after(moment.revision, 1).unwrap_err();
-        assert!(matches!(missed, feed::Error::Compacted(from) if from.oldest == revision));
+        assert!(matches!(missed, feed::Error::RestoreGap { began } if began == revision));
     });
 }
 

@@ -23,7 +23,17 @@ fn valid_command_line_is_parsed() {
     assert_eq!(config.peers.0[&NodeId(3)], "c:3");
     assert_eq!((config.shards, config.replicas), (4, 3));
     assert_eq!(config.feed_changes, 500_000);
-    assert_eq!(config.user_cache_bytes, 128 << 20);
+}
+
+#[test]
+fn caches_default_to_shares_of_the_budget_and_keep_their_flags() {
+    let caches = |extra: &[&str]| {
+        let base = ["--node", "1", "--peers", "1=a:1,2=b:1,3=c:1", "--memory", "256MiB"];
+        let config = parse(&[&base, extra].concat()).unwrap();
+        (config.event_cache_mib, config.user_cache_bytes >> 20)
+    };
+    assert_eq!(caches(&[]), (64, 16));
+    assert_eq!(caches(&["--event-cache-mib", "8192", "--user-cache-mib", "0"]), (8_192, 0));
 }
 
 #[test]

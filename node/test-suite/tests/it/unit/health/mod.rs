@@ -16,6 +16,8 @@ use rowlock_raft_store::reserve::{Level, Usage};
 use rowlock_types::CommandKind;
 use tokio::time::Instant;
 
+use super::base::memory::meter;
+
 const MS: Duration = Duration::from_millis(1);
 const PEER: NodeId = NodeId(2);
 
@@ -213,6 +215,47 @@ fn commands_are_refused_if_the_leader_or_the_majority_lacks_space() {
     check(Low, [Some(Normal), Some(Normal)], 4_000, [refused, None]);
     check(Low, [Some(Low), Some(Exhausted)], 20, [refused, None]);
     check(Exhausted, [Some(Low), Some(Low)], 4_000, [refused, refused]);
+}
+
+#[test]
+fn low_memory_refuses_holds_as_a_full_disk_does_but_takes_payments() {
+    let hold = CommandKind::HoldSeats { event: EventId(1), seats: vec![1] };
+    let pay = CommandKind::BeginPayment { booking: BookingId(1), amount: 80 };
+    let release = CommandKind::ReleaseHold { booking: BookingId(1) };
+    let check = |own_percent, peers: [v1::NodeHealth; 2], after_ms, expected: Option<Retry>| {
+        let mut scene = Scene::new(&peers.map(Some));
+        scene.health.record_memory(meter()(own_percent, 0));
+        scene.run(after_ms, 1);
+
+        let voters = || (1..=3).map(NodeId).collect();
+        let found = [&hold, &pay, &release].map(|it| scene.health.refusal(scene.now, it, &voters));
+        assert_eq!(found, [expected, None, None], "{own_percent} {peers:?}");
+    };
+    let (fine, low) = (peer(1, 0), v1::NodeHealth { memory_low: true, ..peer(1, 0) });
+
+    check(50, [fine, low], 20, None);
+    check(50, [low, low], 20, Some(Retry::MemoryLow));
+    check(90, [fine, fine], 20, Some(Retry::Unavailable { after_ms: 100 }));
+    check(90, [fine, fine], 4_000, Some(Retry::MemoryLow));
+    check(90, [fine, peer_at(Level::Low)], 20, Some(Retry::MemoryLow));
+}
+
+#[test]
+fn node_that_is_low_on_memory_hands_over_and_still_follows() {
+    let low = v1::NodeHealth { memory_low: true, ..peer(1, 0) };
+    let mut scene = Scene::new(&[peer(1, 0), low, peer_at(Level::Low)].map(Some));
+    assert!(scene.health.is_worse(NodeId(3)));
+
+    scene.health.record_memory(meter()(90, 0));
+    scene.run(1_000, 1);
+    assert_eq!(scene.alarms(), ["memory-low"]);
+    assert!(scene.health.report().memory_low && !scene.health.report().slow);
+    assert_eq!([2, 3, 4].map(|node| scene.health.is_better(NodeId(node))), [true, false, false]);
+    assert!(scene.health.has_room_for(4 << 20) && scene.health.level() == Level::Normal);
+
+    scene.health.record_memory(meter()(50, 0));
+    scene.run(20, 1);
+    assert!(!scene.health.has_alarm());
 }
 
 #[test]

@@ -27,6 +27,7 @@ fn example_config(nodes: u64, shards: u32, replicas: u32) -> Config {
         initial_version: ClusterVersion::NEWEST,
         clock_bound: Duration::from_millis(250),
         disk: DiskLimits::default(),
+        memory: None,
         event_cache_mib: 64,
         user_cache_bytes: 64 << 20,
         archive_pinned_mib: 64,
