@@ -18,8 +18,8 @@ pub(crate) async fn healthz(_: Call<()>) -> &'static str {
 }
 
 /// Readiness probe: succeeds if this server has read every shard once, some shard answers, and the server is not about
-/// to stop. The server stays ready while only some shards answer, since it can sell their events as well as any other
-/// server can.
+/// to stop. The server stays ready while only some shards answer. Any node relays its calls to the others, so a shard
+/// that does not answer this server would hardly answer another.
 pub(crate) async fn readyz(Call { app, .. }: Call<()>) -> Result<String, Problem> {
     let unavailable = readiness::check(&app).await.map_err(|reason| {
         let detail = match reason {

@@ -8,9 +8,10 @@ use std::time::Duration;
 
 use api_app::app::App;
 use api_app::app::supervisor::supervise;
+use api_base::fault_log::Fault;
 use api_base::{signing_keys, time};
 use futures_util::FutureExt as _;
-use rowlock_client::tls::Tls;
+use rowlock_client::Client;
 use rowlock_proto::v1;
 use rowlock_proto::v1::api_server_health::Readiness;
 use rowlock_registry::presence::{self, Announcer};
@@ -27,8 +28,12 @@ use crate::readiness;
 const CALL_TIME_MAX: Duration = Duration::from_secs(2);
 /// Pause after another server's write, and until the first read: the cluster may be waiting for its restore.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
-/// Number of failures in a row that is more than an election.
-const FAILURES_BEFORE_WARNING: u64 = 30;
+/// An election causes fewer failures in a row than are needed for the warning.
+const RECORDING: Fault = Fault::warning(
+    "could not record this server's keys in the cluster; retrying",
+    "recorded this server's keys in the cluster",
+)
+.after_failures(30);
 /// Time between two reads of the record by all servers together. Up to 50 servers read it with each announcement.
 const READ_SPACING: Duration = Duration::from_millis(40);
 /// Longest pause between two reads by one server. A retired key is admitted for so long.
@@ -49,15 +54,16 @@ pub struct Registrant {
 
 impl Registrant {
     /// Returns the server that listens at `listen` on this machine.
-    pub(crate) fn on_this_host(listen: SocketAddr, setup: Setup, tls: Option<Tls>) -> Self {
+    pub(crate) fn on_this_host(listen: SocketAddr, setup: Setup, client: &Client) -> Self {
         let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-        let certificate_name = tls.as_ref().map(|tls| tls.identity().name().to_owned());
+        let dialer = client.dialer();
+        let certificate_name = dialer.tls().map(|tls| tls.identity().name().to_owned());
 
         Self {
             name: format!("{}/{listen}", host.trim()),
             certificate_name: certificate_name.unwrap_or_default(),
             setup,
-            announcer: Announcer::new(tls),
+            announcer: Announcer::new(dialer),
         }
     }
 }
@@ -102,7 +108,7 @@ pub(crate) async fn start(
         recorded: None,
         recorded_picture: None,
         has_read: false,
-        failures: 0,
+        is_failing: false,
     };
     let listed = app.clone();
     tokio::spawn(async move { listed.pictures.find_any().await });
@@ -124,7 +130,7 @@ struct Registration {
     recorded: Option<Instant>,
     recorded_picture: Option<String>,
     has_read: bool,
-    failures: u64,
+    is_failing: bool,
 }
 
 impl Registration {
@@ -157,13 +163,10 @@ impl Registration {
 
         let result = Box::pin(self.register()).await;
         self.recorded = matches!(result, Ok(true)).then(Instant::now);
-        self.failures = if result.is_ok() { 0 } else { self.failures + 1 };
-        if let (Err(error), FAILURES_BEFORE_WARNING) = (&result, self.failures) {
-            tracing::warn!(
-                error = format!("{error:#}"),
-                "could not record this server's keys in the cluster; retrying"
-            );
-        }
+        self.is_failing = result.is_err();
+
+        let result = result.map_err(|error| format!("{error:#}"));
+        self.app.faults.record(RECORDING, "", &result);
         if result.unwrap_or(self.has_read) { presence::INTERVAL } else { RETRY_PAUSE }
     }
 
@@ -204,9 +207,10 @@ impl Registration {
     async fn announce(&mut self) -> Option<BTreeSet<String>> {
         // A shard that gave the record has answered. The others are asked only after a failure, which spares the nodes
         // a query with each announcement.
-        let readiness = match self.failures {
-            0 => readiness::known(&self.app),
-            1.. => Box::pin(readiness::check(&self.app)).await.err().unwrap_or(Readiness::Ready),
+        let readiness = if self.is_failing {
+            Box::pin(readiness::check(&self.app)).await.err().unwrap_or(Readiness::Ready)
+        } else {
+            readiness::known(&self.app)
         };
         self.announcement.health = Some(health(&self.app, readiness, &self.certificate_name));
 

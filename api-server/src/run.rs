@@ -169,7 +169,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         call_timeout: CALL_TIME_MAX,
         connect_timeout: CONNECT_TIME_MAX,
     };
-    let connecting = Box::pin(Client::connect_checked(cluster, tls.clone()));
+    let connecting = Box::pin(Client::connect_checked(cluster, tls));
     let Some(client) = stop.run_until_cancelled(connecting).await else { return Ok(()) };
     let client = client.context("connect to the cluster")?;
 
@@ -191,7 +191,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
 
     let background = stop.child_token();
     let listen = listener.local_addr().context("get the listening address")?;
-    let registrant = Registrant::on_this_host(listen, setup, tls);
+    let registrant = Registrant::on_this_host(listen, setup, &app.inventory);
     let settings = background::Config {
         payment_quota: config.payment_quota,
         keep_buyers_days: config.keep_buyers_days,
@@ -243,6 +243,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     // Requests whose callers have left may still run. Ending them would leave their changes half done, so this wait has no
     // limit of its own: each of their calls has a timeout.
     let _no_further_requests = app.finish_requests().await;
+    app.request_log.report_left_out();
 
     // The time for open webhooks and emails runs since the listener closed, so the waits don't add up. Webhooks come
     // first, since an endpoint's answer can cause an email.

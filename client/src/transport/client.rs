@@ -11,13 +11,14 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use rowlock_proto::v1::inventory_client::InventoryClient;
 use rowlock_proto::{ErrorCode, NodeId, Slot, v1};
-use rowlock_tls::{Expiry, Files, Role, Tls};
+use rowlock_tls::{Dialer, Expiry, Files, Role, Tls};
 use tokio::time::Instant;
 use tonic::Code;
 use tonic::transport::Endpoint;
 
 use crate::model::error::{ConnectError, Error};
 use crate::model::types::{ClusterMap, NodeEntry, Position, ReplicaId, ShardEntry, ShardId};
+use crate::timing::{Service, wait_for};
 use crate::trace::{Called, followed};
 use crate::transport::connection::{Connection, EncodedCall, endpoint};
 use crate::transport::freshness::Freshness;
@@ -70,7 +71,8 @@ impl Request {
 /// Settings for connecting to a cluster.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// `host:port` of some nodes; the others are learned.
+    /// `host:port` of some nodes; the others are learned. A node that can't be reached at its own address is reached
+    /// through another, so one forwarded or balanced port is enough.
     pub endpoints: Vec<String>,
     /// Time limit of each call, with all its attempts.
     pub call_timeout: Duration,
@@ -91,9 +93,22 @@ impl Default for Config {
 /// Transport to the nodes.
 #[derive(Debug)]
 enum Way {
-    /// Streams of the client's own. `None`: without TLS.
-    Streams(Option<Tls>),
+    /// Streams of the client's own.
+    Streams(Dialer),
     Carried(Arc<dyn Transport>),
+}
+
+impl Way {
+    fn streams(dialer: &Dialer) -> Self {
+        Self::Streams(dialer.returning_to_direct())
+    }
+
+    const fn dialer(&self) -> Option<&Dialer> {
+        match self {
+            Self::Streams(dialer) => Some(dialer),
+            Self::Carried(_) => None,
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -160,9 +175,14 @@ impl Client {
 
     /// Like [`Self::connect`], with these certificates or without TLS.
     pub async fn connect_with(config: Config, tls: Option<Tls>) -> Result<Self, Error> {
-        Self::reach(config, Way::Streams(tls), rand::random())
-            .await
-            .map_err(ConnectError::into_error)
+        Self::connect_by(config, &Dialer::default().with_tls(tls)).await
+    }
+
+    /// Like [`Self::connect_with`], and shares what `dialer` knows about the ways to the nodes.
+    #[doc(hidden)]
+    pub async fn connect_by(config: Config, dialer: &Dialer) -> Result<Self, Error> {
+        let connected = Self::reach(config, Way::streams(dialer), rand::random()).await;
+        connected.map_err(ConnectError::into_error)
     }
 
     /// Like [`Self::connect_with`], but also checks the certificate's role, and tells mistakes from outages.
@@ -174,7 +194,8 @@ impl Client {
         match tls.as_ref().map(|tls| tls.identity().role()) {
             Some(role @ (Role::Node | Role::ReadOnly)) => Err(ConnectError::Role(role)),
             Some(Role::Api | Role::Operator) | None => {
-                Self::reach(config, Way::Streams(tls), rand::random()).await
+                let way = Way::streams(&Dialer::default().with_tls(tls));
+                Self::reach(config, way, rand::random()).await
             }
         }
     }
@@ -192,7 +213,7 @@ impl Client {
     async fn reach(config: Config, way: Way, seed: u32) -> Result<Self, ConnectError> {
         let deadline = Instant::now() + config.connect_timeout;
         let map = loop {
-            match fetch(&config.endpoints, &way, None).await {
+            match fetch(&config.endpoints, &config.endpoints, &way, None).await {
                 Ok(map) => break map,
                 Err(ConnectError::Unreachable(_)) if Instant::now() + CONNECT_PAUSE < deadline => {
                     tokio::time::sleep(CONNECT_PAUSE).await;
@@ -316,10 +337,13 @@ impl Client {
     /// Returns when the certificates expire that this client shows and trusts. `None`: it has no TLS.
     #[doc(hidden)]
     pub fn certificate_expiry(&self) -> Option<Expiry> {
-        match &self.inner.way {
-            Way::Streams(tls) => tls.as_ref().map(Tls::expiry),
-            Way::Carried(_) => None,
-        }
+        self.inner.way.dialer()?.tls().map(Tls::expiry)
+    }
+
+    /// Returns the dialer of this client, for further connections to its nodes.
+    #[doc(hidden)]
+    pub fn dialer(&self) -> Dialer {
+        self.inner.way.dialer().cloned().unwrap_or_default()
     }
 
     /// Returns the number of shards, whose ids count from 0.
@@ -346,7 +370,7 @@ impl Client {
 
         let known = stale.nodes.iter().map(|node| node.addr.clone());
         let endpoints: Vec<String> = known.chain(self.inner.endpoints.iter().cloned()).collect();
-        match fetch(&endpoints, &self.inner.way, Some(stale)).await {
+        match fetch(&endpoints, &self.inner.endpoints, &self.inner.way, Some(stale)).await {
             Ok(map) => {
                 *self.inner.map.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(map);
             }
@@ -417,6 +441,7 @@ impl Client {
         let mut traced = followed().map(|followed| Box::new((followed.begin(body), followed)));
 
         Box::pin(async move {
+            let _wait = wait_for(Service::Cluster);
             let called = traced.as_mut().map(|traced| &mut traced.0);
             let answer = self.repeat(&request, called).await;
 
@@ -444,7 +469,7 @@ impl Client {
 
         loop {
             if now >= deadline {
-                return Err(route.end(false));
+                return Err(self.give_up(&route));
             }
 
             let map = self.shard_map();
@@ -524,7 +549,7 @@ impl Client {
                     pause
                 }
                 Step::Same { pause } => pause,
-                Step::GiveUp => return Err(route.end(false)),
+                Step::GiveUp => return Err(self.give_up(&route)),
                 Step::Refetch { pause } => {
                     self.refetch_by(&map, deadline).await;
                     pause
@@ -532,13 +557,31 @@ impl Client {
             };
 
             if Instant::now() + pause >= deadline {
-                return Err(route.end(false));
+                return Err(self.give_up(&route));
             }
             if !pause.is_zero() {
                 tokio::time::sleep(pause).await;
             }
             now = Instant::now();
         }
+    }
+
+    /// Returns the error of a call that gives up, with the node and the address that its reason is about.
+    fn give_up(&self, route: &Route) -> Error {
+        let error = route.end(false);
+        let map = self.shard_map();
+        let node = map.nodes.iter().find(|node| Some(node.id) == route.blamed_node());
+
+        // A reason with a code is about the whole shard.
+        let (Error::Unavailable { reason }, None, Some(node)) =
+            (&error, error.unavailable_code(), node)
+        else {
+            return error;
+        };
+
+        let failure = self.inner.way.dialer().and_then(|dialer| dialer.failure(&node.addr));
+        let failure = failure.map(|failure| format!(": {failure}")).unwrap_or_default();
+        Error::unavailable(format!("{reason} (node {} at {}{failure})", node.id.0, node.addr))
     }
 
     /// Returns a pseudo-random byte: the hash of a counter that starts at the client's seed.
@@ -564,6 +607,7 @@ fn outcome(retry: &v1::Retry) -> Outcome {
         },
         Kind::WrongNode => Outcome::WrongNode,
         Kind::Overloaded => Outcome::Overloaded { after },
+        Kind::Unavailable if retry.memory_low => Outcome::MemoryLow,
         Kind::Unavailable if retry.disk_low => Outcome::DiskLow,
         Kind::Unavailable if retry.sealed => Outcome::Sealed,
         Kind::Unavailable if retry.down => Outcome::Down,
@@ -573,19 +617,20 @@ fn outcome(retry: &v1::Retry) -> Outcome {
     }
 }
 
-/// Fetches the map from the first endpoint that has a usable one. Keeps the connections of `old` whose addresses are
-/// still in use.
+/// Fetches the map from the first of `sources` that has a usable one. Keeps the connections of `old` whose addresses are
+/// still in use. `endpoints` are the configured addresses.
 async fn fetch(
+    sources: &[String],
     endpoints: &[String],
     way: &Way,
     old: Option<&ShardMap>,
 ) -> Result<ShardMap, ConnectError> {
     let mut outages = Vec::new();
     let mut mistakes = Vec::new();
-    for addr in endpoints {
+    for addr in sources {
         let map = async {
             match way {
-                Way::Streams(tls) => fetch_one(addr, tls.as_ref()).await,
+                Way::Streams(dialer) => fetch_one(addr, dialer).await,
                 Way::Carried(transport) => {
                     transport.map(addr).await.ok_or_else(|| outage(addr, "no answer"))
                 }
@@ -598,7 +643,12 @@ async fn fetch(
             Ok(map) if old.is_some_and(|old| is_older(&map, &old.wire)) => {
                 outages.push(outage(addr, "the node's cluster map is outdated"));
             }
-            Ok(map) => return build(map, way, old).map_err(ConnectError::Unreachable),
+            Ok(map) => {
+                if let Some(dialer) = way.dialer() {
+                    dialer.add_endpoints(&map.cluster, endpoints);
+                }
+                return build(map, way, old).map_err(ConnectError::Unreachable);
+            }
             Err(error @ ConnectError::Unreachable(_)) => outages.push(error),
             Err(error) => mistakes.push(error),
         }
@@ -631,7 +681,8 @@ fn is_update(map: &v1::ClusterMap, known: &v1::ClusterMap) -> bool {
     has_same_shards && !is_older(map, known) && (has_moved || map.epoch > known.epoch)
 }
 
-async fn fetch_one(addr: &str, tls: Option<&Tls>) -> Result<v1::ClusterMap, ConnectError> {
+async fn fetch_one(addr: &str, dialer: &Dialer) -> Result<v1::ClusterMap, ConnectError> {
+    let tls = dialer.tls();
     let malformed =
         || ConnectError::Endpoint(format!("{addr}: not an address of the form HOST:PORT"));
     // Without TLS, the port defaults to 80.
@@ -641,7 +692,7 @@ async fn fetch_one(addr: &str, tls: Option<&Tls>) -> Result<v1::ClusterMap, Conn
     let endpoint = endpoint(addr).ok().filter(has_port).ok_or_else(malformed)?;
 
     let denied = |why: &str| ConnectError::Tls(format!("{addr}: {why}"));
-    let failure = match rowlock_tls::connect(&endpoint, tls).await {
+    let failure = match dialer.connect(&endpoint).await {
         Err(error) => cause(&error),
         Ok(channel) => match InventoryClient::new(channel).get_map(v1::GetMapRequest {}).await {
             Ok(map) => return Ok(map.into_inner()),
@@ -674,6 +725,10 @@ fn build(wire: v1::ClusterMap, way: &Way, old: Option<&ShardMap>) -> Result<Shar
         Some(Arc::clone(&node.connection))
     };
 
+    if let Some(dialer) = way.dialer() {
+        dialer.set_nodes(&wire.cluster, wire.nodes.iter().map(|node| (&*node.addr, node.node)));
+    }
+
     // Opened first, so that a wrong address is an error and not a hole in the map.
     let mut connections = Vec::with_capacity(wire.nodes.len());
     for node in &wire.nodes {
@@ -681,8 +736,8 @@ fn build(wire: v1::ClusterMap, way: &Way, old: Option<&ShardMap>) -> Result<Shar
             Some(connection) => connection,
             None => Arc::new(match way {
                 Way::Carried(transport) => Link::Carried(Arc::clone(transport), node.addr.clone()),
-                Way::Streams(tls) => {
-                    let connection = Connection::open(&node.addr, tls.as_ref());
+                Way::Streams(dialer) => {
+                    let connection = Connection::open(&node.addr, dialer);
                     Link::Stream(connection.map_err(|_| format!("{}: not an address", node.addr))?)
                 }
             }),

@@ -23,7 +23,7 @@ use futures_util::future::BoxFuture;
 use prost::Message as _;
 use rowlock_proto::v1::inventory_client::InventoryClient;
 use rowlock_proto::{batch, v1};
-use rowlock_tls::Tls;
+use rowlock_tls::Dialer;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use tonic::codegen::http::uri::PathAndQuery;
@@ -40,7 +40,8 @@ use crate::transport::feed_codec::{EncodedBatch, FeedCodec, WATCH};
 const EXPIRY_PAUSE: Duration = Duration::from_millis(4);
 /// Largest number of calls that wait to be sent to one node.
 const QUEUE_MAX: usize = 65_536;
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// A connection that took this long to fail has timed out.
+const QUICK_FAILURE_MAX: Duration = Duration::from_secs(1);
 const RECONNECT_PAUSE_MIN: Duration = Duration::from_millis(20);
 const RECONNECT_PAUSE_MAX: Duration = Duration::from_millis(500);
 /// A peer that vanished without closing is detected after both together.
@@ -238,10 +239,10 @@ pub(crate) struct Connection {
 
 impl Connection {
     /// Starts connecting in the background. `addr` is `host:port`.
-    pub(crate) fn open(addr: &str, tls: Option<&Tls>) -> Result<Self, tonic::transport::Error> {
-        let channel = rowlock_tls::channel(&endpoint(addr)?, tls);
+    pub(crate) fn open(addr: &str, dialer: &Dialer) -> Result<Self, tonic::transport::Error> {
+        let channel = dialer.channel(&endpoint(addr)?);
         let shared = Arc::new(Shared::default());
-        tokio::spawn(run(endpoint(addr)?, tls.cloned(), Open(Arc::clone(&shared))));
+        tokio::spawn(run(endpoint(addr)?, dialer.clone(), Open(Arc::clone(&shared))));
         Ok(Self { open: Open(shared), channel })
     }
 
@@ -320,8 +321,6 @@ fn decode(encoded: Bytes) -> Attempted {
 
 pub(crate) fn endpoint(addr: &str) -> Result<Endpoint, tonic::transport::Error> {
     Ok(Endpoint::from_shared(format!("http://{addr}"))?
-        .connect_timeout(CONNECT_TIMEOUT)
-        .tcp_nodelay(true)
         .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
         .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
         .keep_alive_while_idle(true)
@@ -331,21 +330,21 @@ pub(crate) fn endpoint(addr: &str) -> Result<Endpoint, tonic::transport::Error> 
 }
 
 /// The connection's task. Only it ends calls, so the connection is closed if the task is dropped.
-async fn run(endpoint: Endpoint, tls: Option<Tls>, open: Open) {
+async fn run(endpoint: Endpoint, dialer: Dialer, open: Open) {
     tokio::select! {
         biased;
         () = open.0.closing.notified() => {}
         () = open.0.watch_deadlines() => {}
-        () = keep_stream(&endpoint, tls.as_ref(), &open.0) => {}
+        () = keep_stream(&endpoint, &dialer, &open.0) => {}
     }
 }
 
 /// Opens one stream after the other. Never returns.
-async fn keep_stream(endpoint: &Endpoint, tls: Option<&Tls>, shared: &Arc<Shared>) {
+async fn keep_stream(endpoint: &Endpoint, dialer: &Dialer, shared: &Arc<Shared>) {
     let mut pause = RECONNECT_PAUSE_MIN;
     loop {
         let began = Instant::now();
-        match open_stream(endpoint, tls, shared).await {
+        match open_stream(endpoint, dialer, shared).await {
             Ok((_connection, batches)) => {
                 shared.lock().health = Health::Up;
                 if let Err(status) = read_answers(batches, shared).await {
@@ -361,10 +360,11 @@ async fn keep_stream(endpoint: &Endpoint, tls: Option<&Tls>, shared: &Arc<Shared
                 // A probe tells a wrong certificate from an outage, so that calls need not retry in vain.
                 let addr = endpoint.uri().authority().map_or("", |authority| authority.as_str());
                 // A node that timed out would not answer the probe either.
-                let mistake = match began.elapsed() < CONNECT_TIMEOUT {
-                    true => Box::pin(rowlock_tls::diagnose(addr, tls)).await,
+                let mistake = match began.elapsed() < QUICK_FAILURE_MAX {
+                    true => Box::pin(rowlock_tls::diagnose(addr, dialer.tls())).await,
                     false => None,
                 };
+                let mistake = mistake.or_else(|| dialer.denial(addr));
                 shared.lock().health = mistake.map_or(Health::Down, Health::Denied);
             }
         }
@@ -388,10 +388,10 @@ type Answers = tonic::Streaming<batch::Incoming>;
 /// Connects, and returns once the node has accepted the stream. The channel must outlive the stream.
 async fn open_stream(
     endpoint: &Endpoint,
-    tls: Option<&Tls>,
+    dialer: &Dialer,
     shared: &Arc<Shared>,
 ) -> Result<(Channel, Answers), Status> {
-    let channel = rowlock_tls::connect(endpoint, tls).await;
+    let channel = dialer.connect(endpoint).await;
     let channel = channel.map_err(|error| Status::from_error(error.into()))?;
 
     let epoch = {
@@ -505,7 +505,7 @@ mod tests {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let connection = {
             let _entered = runtime.enter();
-            Connection::open("127.0.0.1:1", None).unwrap()
+            Connection::open("127.0.0.1:1", &Dialer::default()).unwrap()
         };
         let deadline = Instant::now() + Duration::from_secs(60);
         let mut queued = Box::pin(connection.call(attempt(), deadline));

@@ -20,6 +20,10 @@
 //! the map doesn't list for it. Nodes that were shut down can't redirect anyone, so the map is also fetched, in the
 //! background, when most replicas of a shard are unreachable.
 //!
+//! A node that can't be reached at its recorded address is reached through another node, by `rowlock_tls::Dialer`. That
+//! happens below gRPC, when a connection is opened, so nothing in this module depends on it. Once the direct way works
+//! again, the relayed connection breaks, and its calls are repeated as after any broken stream.
+//!
 //! # Batching
 //!
 //! All callers share one gRPC stream to each node. A caller puts its attempt into the connection's queue. Whenever the

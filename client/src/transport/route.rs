@@ -36,6 +36,8 @@ pub(crate) enum Outcome {
     Down,
     /// The shard is short of disk space. Nothing was proposed.
     DiskLow,
+    /// The shard is short of memory. Nothing was proposed.
+    MemoryLow,
     /// The cluster hands over to a successor, or has done so. Nothing was proposed.
     Sealed,
     /// The node proposed the command and does not know what became of it.
@@ -79,6 +81,8 @@ pub(crate) struct Route {
     /// Nodes that can't lead, although their followers may still name them.
     failed: Vec<NodeId>,
     reason: &'static str,
+    /// The node whose outcome gave that reason.
+    reason_from: Option<NodeId>,
 }
 
 impl Route {
@@ -93,6 +97,7 @@ impl Route {
             hint: None,
             failed: Vec::new(),
             reason: "no node answered",
+            reason_from: None,
         }
     }
 
@@ -122,30 +127,30 @@ impl Route {
             }
             // Leader hints that prove wrong again and again are followed only after a pause.
             Outcome::NotLeader { leader: Some(node) } => {
-                self.reason = "the shard's leader can't be found";
+                self.blame(from, "the shard's leader can't be found");
                 self.hint = Some(*node);
                 let pause = if self.attempts <= 2 { Duration::ZERO } else { pause };
                 Step::Leader { node: *node, pause }
             }
             Outcome::NotLeader { leader: None } => {
-                self.reason = "the shard has no leader";
+                self.blame(from, "the shard has no leader");
                 Step::NextReplica { pause }
             }
             Outcome::WrongNode => {
-                self.reason = "the shard can't be found";
+                self.blame(from, "the shard can't be found");
                 let pause = if self.attempts <= 1 { Duration::ZERO } else { pause };
                 Step::Refetch { pause }
             }
             Outcome::Overloaded { after } => {
-                self.reason = UnavailableCode::Overloaded.reason();
+                self.blame(from, UnavailableCode::Overloaded.reason());
                 Step::Same { pause: pause.max((*after).min(HINT_MAX)) }
             }
             Outcome::Unavailable { after } => {
-                self.reason = "the shard is temporarily unable to process requests";
+                self.blame(from, "the shard is temporarily unable to process requests");
                 Step::NextReplica { pause: pause.max((*after).min(HINT_MAX)) }
             }
             Outcome::Down => {
-                self.reason = "the shard has no majority, or its clocks are wrong";
+                self.blame(from, "the shard has no majority, or its clocks are wrong");
                 self.down += 1;
                 // While the outcome of an attempt is unknown, the rest of the time is worth using: another attempt may
                 // settle it.
@@ -157,11 +162,15 @@ impl Route {
             }
             // The leader speaks for the shard, and space does not come back within a call.
             Outcome::DiskLow => {
-                self.reason = UnavailableCode::DiskLow.reason();
+                self.blame(from, UnavailableCode::DiskLow.reason());
+                Step::GiveUp
+            }
+            Outcome::MemoryLow => {
+                self.blame(from, UnavailableCode::MemoryLow.reason());
                 Step::GiveUp
             }
             Outcome::Sealed => {
-                self.reason = UnavailableCode::Sealed.reason();
+                self.blame(from, UnavailableCode::Sealed.reason());
                 Step::GiveUp
             }
             Outcome::FateUnknown => {
@@ -170,17 +179,27 @@ impl Route {
             }
             Outcome::Lost { sent } => {
                 self.doubt |= *sent;
-                self.reason = "the connection was lost";
+                self.blame(from, "the connection was lost");
                 let pause = if self.attempts <= 1 { Duration::ZERO } else { pause };
                 Step::NextReplica { pause }
             }
             Outcome::Replaced { leader } => {
                 self.doubt = true;
-                self.reason = "the shard's leader has changed";
+                self.blame(from, "the shard's leader has changed");
                 self.hint = Some(*leader);
                 Step::Leader { node: *leader, pause: Duration::ZERO }
             }
         }
+    }
+
+    fn blame(&mut self, node: NodeId, reason: &'static str) {
+        self.reason = reason;
+        self.reason_from = Some(node);
+    }
+
+    /// Returns the node that the error of [`Self::end`] is about.
+    pub(crate) const fn blamed_node(&self) -> Option<NodeId> {
+        self.reason_from
     }
 
     /// Returns true if an earlier attempt may have changed something, or may still do so.

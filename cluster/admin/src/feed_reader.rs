@@ -8,7 +8,7 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Streaming};
 use tonic_prost::ProstCodec;
 
-use crate::{CHUNK_BYTES_MAX, CONNECT_TIMEOUT, TLS, status_error};
+use crate::{CHUNK_BYTES_MAX, dialer, status_error};
 
 const WATCH: &str = "/rowlock.v1.Inventory/Watch";
 /// As in the client crate, so that the node sends the same frames as to an API server.
@@ -27,11 +27,10 @@ impl FeedReader {
     pub async fn connect(addr: &str) -> anyhow::Result<Self> {
         let endpoint = Endpoint::from_shared(format!("http://{addr}"))
             .with_context(|| format!("invalid address {addr}: expected HOST:PORT"))?
-            .connect_timeout(CONNECT_TIMEOUT)
             .max_frame_size(batch::FRAME_BYTES_MAX)
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES);
-        let channel = rowlock_tls::connect(&endpoint, TLS.get()).await;
+        let channel = dialer().connect(&endpoint).await;
         Ok(Self(channel.with_context(|| format!("reach {addr}"))?))
     }
 

@@ -8,6 +8,7 @@ pub mod bookings;
 pub mod certs;
 pub mod clock;
 pub mod diagnosis;
+pub mod events;
 pub mod feed_reader;
 pub mod integrity;
 pub mod keys;
@@ -35,7 +36,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use futures_util::future::join_all;
 use rowlock_client::{Client, Config};
-use rowlock_cluster_base::context::WITHOUT_TLS;
+use rowlock_cluster_base::context::{self, WITHOUT_TLS};
 use rowlock_proto::failure::Failure;
 use rowlock_proto::v1;
 use rowlock_proto::v1::backup_client::BackupClient;
@@ -46,11 +47,10 @@ use rowlock_proto::v1::log_archive_client::LogArchiveClient;
 use rowlock_proto::v1::members_client::MembersClient;
 use rowlock_proto::v1::presence_client::PresenceClient;
 use rowlock_proto::v1::repair_client::RepairClient;
-use rowlock_tls::Tls;
+use rowlock_tls::{Dialer, Tls};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// For answers that a node has at hand. A node that hangs still accepts connections.
 const ASK_TIMEOUT: Duration = Duration::from_secs(2);
 /// For changes of the cluster. Each is a command like any other, and may have to find the shard that keeps the
@@ -76,21 +76,31 @@ pub fn act_as(tls: Tls) {
     TLS.set(tls).ok();
 }
 
+fn dialer() -> Dialer {
+    context::dialer(TLS.get().cloned())
+}
+
+/// Lets later connections reach the nodes of `map` through one another, and through `endpoints`.
+fn learn_routes(map: &v1::ClusterMap, endpoints: &[String]) {
+    let dialer = dialer();
+    dialer.set_nodes(&map.cluster, map.nodes.iter().map(|node| (&*node.addr, node.node)));
+    dialer.add_endpoints(&map.cluster, endpoints);
+}
+
 async fn channel(addr: &str, timeout: Duration) -> anyhow::Result<Channel> {
     let endpoint = Endpoint::from_shared(format!("http://{addr}"))
         .with_context(|| format!("invalid address {addr}: expected HOST:PORT"))?
-        .connect_timeout(CONNECT_TIMEOUT)
         .http2_keep_alive_interval(PING_INTERVAL)
         .keep_alive_timeout(PING_TIMEOUT)
         .timeout(timeout);
-    let channel = rowlock_tls::connect(&endpoint, TLS.get()).await;
+    let channel = dialer().connect(&endpoint).await;
     channel.with_context(|| format!("reach {addr}{}", hint()))
 }
 
 /// Connects a routing client whose calls give up after `timeout`.
 pub async fn client(endpoints: Vec<String>, timeout: Duration) -> anyhow::Result<Client> {
     let config = Config { endpoints, call_timeout: timeout, connect_timeout: timeout };
-    Ok(Client::connect_with(config, TLS.get().cloned()).await?)
+    Ok(Client::connect_by(config, &dialer()).await?)
 }
 
 pub async fn node(addr: &str) -> anyhow::Result<ClusterClient<Channel>> {
@@ -151,20 +161,25 @@ fn first_call_error(status: Status) -> anyhow::Error {
     )
 }
 
-/// The map, from the first node that gives it.
+/// The map, from the first node that gives it. From then on, its nodes can also be reached through one another.
 pub async fn map(endpoints: &[String]) -> anyhow::Result<v1::ClusterMap> {
     let mut last = anyhow::anyhow!("no node addresses were given: use --endpoints");
     for addr in endpoints {
         let map = async {
             let mut client = InventoryClient::new(channel(addr, ASK_TIMEOUT).await?);
             let reply = client.get_map(v1::GetMapRequest {}).await;
-            Ok(reply
-                .map_err(first_call_error)
-                .with_context(|| asked(addr, "the cluster map"))?
-                .into_inner())
+            anyhow::Ok(
+                reply
+                    .map_err(first_call_error)
+                    .with_context(|| asked(addr, "the cluster map"))?
+                    .into_inner(),
+            )
         };
         match map.await {
-            Ok(map) => return Ok(map),
+            Ok(map) => {
+                learn_routes(&map, endpoints);
+                return Ok(map);
+            }
             Err(error) => last = error,
         }
     }

@@ -23,6 +23,8 @@ pub struct View {
     pub record: v1::ClusterRecord,
     /// Nodes that answer.
     pub up: BTreeSet<u64>,
+    /// Nodes that those nodes have just reached in turn.
+    pub reached: BTreeSet<u64>,
     /// Nodes that are to lead no shards, of those that answer.
     pub leaders_drained: BTreeSet<u64>,
     /// Nodes that run with `--leaders-together`, of those that answer.
@@ -87,6 +89,7 @@ impl View {
         for reply in said {
             zones.insert(reply.node, reply.zone);
             view.up.insert(reply.node);
+            view.reached.extend(reply.reached);
             view.leaders_drained.extend(reply.leaders_drained.then_some(reply.node));
             view.leaders_together.extend(reply.leaders_together.then_some(reply.node));
             if let Some(record) = reply.record

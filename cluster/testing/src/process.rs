@@ -138,6 +138,10 @@ impl Process {
         self.child.stdin.as_ref().unwrap().write_all(text.as_bytes()).unwrap();
     }
 
+    pub fn id(&self) -> u32 {
+        self.child.id()
+    }
+
     pub fn signal(&self, signal: Signal) {
         kill(Pid::from_raw(self.child.id().try_into().unwrap()), signal).unwrap();
     }

@@ -1,7 +1,7 @@
 //! Raft between nodes: one bidirectional stream for each ordered pair of nodes, for all groups.
 //!
-//! Owns: connections and their access control (`access/`), frames, and Raft's network traits. Must not: know what an
-//! entry says, or call a group.
+//! Owns: connections and their access control (`access/`), frames, Raft's network traits, and the tunnels of clients to
+//! other nodes (`relay.rs`). Must not: know what an entry says, or call a group.
 //!
 //! ```text
 //!   Raft core of a group ──> network.rs ──> transport.rs ──> peer.rs ══ Raft.Frames ══> grpc/raft ─> Raft core
@@ -31,6 +31,7 @@ mod network;
 pub mod origin;
 pub mod peer;
 pub mod peers;
+mod relay;
 pub(crate) mod simulated;
 pub mod snapshot;
 mod transport;
@@ -40,6 +41,7 @@ pub(crate) use handshake::LocalNode;
 pub(crate) use network::Factory;
 pub(crate) use peer::channel;
 pub(crate) use peers::Peers;
+pub(crate) use relay::Relay;
 pub(crate) use simulated::Simulated;
 pub(crate) use snapshot::counts as snapshot_counts;
 pub(crate) use transport::{Transports, read_index};

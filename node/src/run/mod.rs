@@ -175,6 +175,9 @@ impl Node {
         grpc.set_nonblocking(true)?;
         metrics_port.set_nonblocking(true)?;
         tracing::info!(version = %rowlock_proto::build::text(), node = %config.node, cluster = %config.cluster, grpc = %grpc_addr, metrics = %metrics_addr, "starting");
+        if let Some(budget) = config.memory {
+            budget.log((config.event_cache_mib << 20) + config.user_cache_bytes);
+        }
 
         let stop = CancellationToken::new();
         let released = CancellationToken::new();
@@ -330,8 +333,10 @@ impl Core {
         let health = Arc::new(Health::new(config.disk.slow_sync(), Arc::clone(&metrics)));
         health.seal.load(&config.data).await.context("read the file `sealed`")?;
         health.leader_drain.load(&config.data);
-        let _pulse =
-            health.start_pulse(&store, shutdown.child_token()).context("start a thread")?;
+        // The pulse measures memory, so it must run before the groups load their events.
+        let _pulse = health
+            .start_pulse(&store, config.memory, shutdown.child_token())
+            .context("start a thread")?;
         let sync_seconds = metrics.log_sync_seconds.clone();
         store.on_sync(move |took| sync_seconds.observe(took.as_secs_f64()));
 
@@ -629,6 +634,13 @@ impl Core {
         });
 
         let authorize = AuthorizeLayer::new(current.clone());
+        let relay = net::Relay::new(
+            config.node,
+            current.clone(),
+            authorize.clone(),
+            Arc::clone(&metrics),
+            shutdown.clone(),
+        );
         let service = grpc::Raft {
             map: current,
             here,
@@ -655,6 +667,7 @@ impl Core {
         let port = Port {
             access,
             authorize,
+            relay,
             routes,
             frames: service,
             metrics,

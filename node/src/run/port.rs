@@ -3,7 +3,8 @@
 //! ```text
 //!                              ┌─ another node ──> raft
 //!   listener ──> accept ───────┤
-//!                (handshake)   └─ anybody else ──> client-1 … client-N
+//!                (handshake,   └─ anybody else ──> client-1 … client-N
+//!                 tunnels)
 //! ```
 //!
 //! A peer's connection never touches a client thread. So votes, heartbeats and clock checks go on while those are busy.
@@ -12,6 +13,7 @@ use std::future::ready;
 use std::io;
 use std::net::TcpListener;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::BoxStream;
@@ -31,10 +33,16 @@ use crate::base::metrics::Metrics;
 use crate::base::open_files;
 use crate::grpc::{self, Dispatch, RaftThread};
 use crate::net::access::{Access, AuthorizeLayer, incoming};
-use crate::net::{self, origin};
+use crate::net::{self, Relay, origin};
 
 /// Connections that may wait for one thread. Further ones are closed, and their callers connect again.
 const WAITING_MAX: usize = 1024;
+/// A caller that has vanished is dropped after both together. The pings are those of HTTP/2, since a proxy answers the
+/// probes of TCP by itself. The timeout is long, because a ping may wait behind a backup on a slow link.
+const PING_INTERVAL: Duration = Duration::from_secs(5);
+const PING_TIMEOUT: Duration = Duration::from_secs(15);
+/// TCP probes the connections that get no pings from this node: tunnels, and those on which HTTP/2 has not begun.
+const TCP_IDLE_MAX: Duration = Duration::from_secs(30);
 
 type Connections = BoxStream<'static, io::Result<Connection>>;
 /// A thread's gRPC server. It ends after `shutdown`, once its connections are closed.
@@ -44,6 +52,7 @@ type Serving = JoinHandle<Result<(), tonic::transport::Error>>;
 pub(super) struct Port {
     pub(super) access: Arc<Access>,
     pub(super) authorize: AuthorizeLayer,
+    pub(super) relay: Relay,
     pub(super) routes: Routes,
     /// Serves Raft's frames on connections without gRPC.
     pub(super) frames: grpc::Raft,
@@ -81,13 +90,15 @@ impl Port {
         Ok(servers)
     }
 
-    /// Returns the connections that pass the handshake. `worker` must poll them.
+    /// Returns the connections that pass the handshake, and are meant for this node. `worker` must poll them.
     fn accept(&self, listener: TcpListener, worker: &Worker) -> io::Result<Connections> {
         let _entered = worker.runtime.enter();
         let listener = tokio::net::TcpListener::from_std(listener)?;
 
-        let sockets = TcpIncoming::from(listener).with_nodelay(Some(true));
-        Ok(incoming(Arc::clone(&self.access), open_files::with_accept_backoff(sockets)).boxed())
+        let sockets =
+            TcpIncoming::from(listener).with_nodelay(Some(true)).with_keepalive(Some(TCP_IDLE_MAX));
+        let accepted = incoming(Arc::clone(&self.access), open_files::with_accept_backoff(sockets));
+        Ok(self.relay.clone().divert(accepted).boxed())
     }
 
     /// Returns both ends of the queue by which connections reach `worker`.
@@ -128,6 +139,8 @@ impl Port {
         worker.runtime.spawn(
             Server::builder()
                 .tcp_nodelay(true)
+                .http2_keepalive_interval(Some(PING_INTERVAL))
+                .http2_keepalive_timeout(Some(PING_TIMEOUT))
                 .initial_stream_window_size(net::WINDOW_BYTES)
                 .initial_connection_window_size(net::WINDOW_BYTES)
                 .max_frame_size(rowlock_proto::batch::FRAME_BYTES_MAX)

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use rowlock_proto::shard::hash64;
 use rowlock_proto::v1;
-use rowlock_tls::Tls;
+use rowlock_tls::Dialer;
 
 use super::transport::{Grpc, Transport};
 
@@ -32,8 +32,8 @@ pub struct Announcer {
 }
 
 impl Announcer {
-    pub fn new(tls: Option<Tls>) -> Self {
-        Self::over(Box::new(Grpc::new(tls)))
+    pub fn new(dialer: Dialer) -> Self {
+        Self::over(Box::new(Grpc::new(dialer)))
     }
 
     pub fn over(transport: Box<dyn Transport>) -> Self {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, join_all};
 use rowlock_proto::v1;
 use rowlock_proto::v1::presence_client::PresenceClient;
-use rowlock_tls::Tls;
+use rowlock_tls::Dialer;
 use tonic::transport::{Channel, Endpoint};
 
 const ANSWER_WAIT: Duration = Duration::from_secs(1);
@@ -23,14 +23,14 @@ pub trait Transport: Debug + Send + Sync {
 
 #[derive(Debug)]
 pub(super) struct Grpc {
-    tls: Option<Tls>,
+    dialer: Dialer,
     /// Connections to the nodes that answered last time.
     channels: BTreeMap<String, Channel>,
 }
 
 impl Grpc {
-    pub(super) const fn new(tls: Option<Tls>) -> Self {
-        Self { tls, channels: BTreeMap::new() }
+    pub(super) const fn new(dialer: Dialer) -> Self {
+        Self { dialer, channels: BTreeMap::new() }
     }
 
     async fn call_all(
@@ -60,7 +60,7 @@ impl Grpc {
             Some(channel) => channel.clone(),
             None => {
                 let endpoint = Endpoint::from_shared(format!("http://{addr}")).ok()?;
-                rowlock_tls::connect(&endpoint, self.tls.as_ref()).await.ok()?
+                self.dialer.connect(&endpoint).await.ok()?
             }
         };
         let answer = PresenceClient::new(channel.clone()).announce(server).await.ok()?;

@@ -87,8 +87,16 @@ pub fn ask<T>(
 
 /// Returns the newest map that the endpoints give, or else why each was silent.
 pub async fn map(endpoints: &[String]) -> Result<v1::ClusterMap, Vec<(String, Silence)>> {
+    map_with_source(endpoints).await.map(|(_, map)| map)
+}
+
+/// Like [`map`], and also returns the endpoint that gave the map.
+async fn map_with_source(
+    endpoints: &[String],
+) -> Result<(String, v1::ClusterMap), Vec<(String, Silence)>> {
     let asked = endpoints.iter().map(|addr| async move {
-        ask(crate::map(std::slice::from_ref(addr))).await.map_err(|why| (addr.clone(), why))
+        let answer = ask(crate::map(std::slice::from_ref(addr))).await;
+        answer.map(|map| (addr.clone(), map)).map_err(|why| (addr.clone(), why))
     });
     let mut asked: FuturesUnordered<_> = asked.collect();
     let (mut maps, mut silent) = (Vec::new(), Vec::new());
@@ -103,7 +111,11 @@ pub async fn map(endpoints: &[String]) -> Result<v1::ClusterMap, Vec<(String, Si
         }
     }
     silent.sort_by(|one, other| one.0.cmp(&other.0));
-    maps.into_iter().max_by_key(|map| map.epoch).ok_or(silent)
+
+    // An older map may have arrived last.
+    let (source, map) = maps.into_iter().max_by_key(|(_, map)| map.epoch).ok_or(silent)?;
+    crate::learn_routes(&map, &[]);
+    Ok((source, map))
 }
 
 /// Returns the error for a command that needs a map.
@@ -236,6 +248,8 @@ pub struct Facts {
     /// The endpoints with their errors, if none answered. The remaining facts are empty then.
     pub silent: Vec<(String, Silence)>,
     pub map: v1::ClusterMap,
+    /// The endpoint that gave the map. `None` after a quick look.
+    pub map_source: Option<String>,
     pub view: View,
     /// Empty after a quick look, which leaves out the findings that take two rounds.
     pub earlier: Round,
@@ -269,8 +283,8 @@ impl Facts {
         }
 
         let (endpoints, target) = (context.endpoints()?, target?);
-        let map = match map(&endpoints).await {
-            Ok(map) => map,
+        let (map_source, map) = match map_with_source(&endpoints).await {
+            Ok((source, map)) => (Some(source), map),
             Err(silent) => return Ok(Self::without_answers(target, silent)),
         };
         let earlier = Round::ask(&map).await;
@@ -280,16 +294,17 @@ impl Facts {
             overdue_operations(&map, &earlier, millis_of(now))
         );
 
-        let facts =
-            Self { overdue_operations, ..Box::pin(Self::after(earlier, target, map)).await };
+        let facts = Box::pin(Self::after(earlier, target, map)).await;
+        let facts = Self { overdue_operations, map_source, ..facts };
         if api_servers::list(&facts).iter().all(|server| server.unreached_nodes.is_empty()) {
             return Ok(facts);
         }
 
         // A node that was frozen, or a server that has just started, may only need the next announcement.
-        let Self { later, target, map, overdue_operations, .. } = facts;
+        let Self { later, target, map, overdue_operations, map_source, .. } = facts;
         tokio::time::sleep(ANNOUNCEMENT_WAIT).await;
-        Ok(Self { overdue_operations, ..Box::pin(Self::after(later, target, map)).await })
+        let facts = Box::pin(Self::after(later, target, map)).await;
+        Ok(Self { overdue_operations, map_source, ..facts })
     }
 
     pub(crate) fn now_ms(&self) -> u64 {
@@ -322,6 +337,7 @@ impl Facts {
             target,
             silent: Vec::new(),
             map,
+            map_source: None,
             view,
             api_servers: announced,
             announcement_ages,

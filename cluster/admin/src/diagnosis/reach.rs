@@ -1,7 +1,8 @@
 //! Finds the nodes that a running API server can't reach.
 //!
-//! A server announces itself to every node. So if one node lacks the announcements that others get, the way to it is
-//! blocked. The server is ready while any shard answers it, but only a shard's leader takes its commands.
+//! A server announces itself to every node, through a relay if need be. So if one node lacks the announcements that others
+//! get, every way to it is blocked. The server is ready while any shard answers it, but only a shard's leader takes its
+//! commands.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

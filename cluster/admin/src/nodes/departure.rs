@@ -160,6 +160,10 @@ fn describe(
 async fn is_silent(context: &Context, inventory: &Inventory, node: u64) -> bool {
     let has_node = |it: &&inventory::Machine| it.node.as_ref().is_some_and(|it| it.id == node);
     let Some(machine) = inventory.machines.iter().find(has_node) else { return false };
+    // Behind a tunnel, all machines are silent.
+    if crate::dialer().has_relayed_node() {
+        return false;
+    }
 
     let mut addresses = Vec::new();
     addresses.extend(machine.node.as_ref().map(|it| it.endpoint.as_str()));

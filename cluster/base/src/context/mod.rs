@@ -10,11 +10,12 @@ pub mod saved;
 pub mod state;
 
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use anyhow::Context as _;
 use rowlock_client::{Client, Config};
-use rowlock_tls::{Files, Tls};
+use rowlock_tls::{Dialer, Files, Tls};
 
 pub use self::choice::{Flags, Sources, overriding_variable};
 pub use self::directory::Directory;
@@ -108,7 +109,14 @@ impl Context {
         let (endpoints, tls) = (self.endpoints()?, self.tls()?);
         let config = Config { endpoints, connect_timeout: CONNECT_WAIT, ..Config::default() };
         let hint = if tls.is_none() { WITHOUT_TLS } else { "" };
-        let client = Client::connect_with(config, tls).await;
+        let client = Client::connect_by(config, &dialer(tls)).await;
         client.with_context(|| format!("connect to the cluster{hint}"))
     }
+}
+
+/// Returns this process's dialer. Commands pass nodes on by their recorded addresses, so every connection must know the
+/// endpoints through which those can be reached.
+pub fn dialer(tls: Option<Tls>) -> Dialer {
+    static SHARED: LazyLock<Dialer> = LazyLock::new(Dialer::default);
+    SHARED.with_tls(tls)
 }

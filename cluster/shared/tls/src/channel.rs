@@ -1,4 +1,4 @@
-//! gRPC channels to nodes.
+//! gRPC channels to exactly one address, as nodes use among themselves. Other callers use a `Dialer`.
 
 use std::io;
 

@@ -10,6 +10,7 @@ use std::{fmt, io};
 use rustls::pki_types::CertificateDer;
 use tokio::io::{AsyncRead, AsyncWrite, BufReader, ReadBuf};
 use tokio::net::TcpStream;
+use tokio::sync::oneshot;
 use tokio_rustls::TlsStream;
 
 use crate::certificate::{Certificate, Identity};
@@ -18,6 +19,8 @@ use crate::scope::Scope;
 
 /// ALPN name of the frames between nodes.
 pub(crate) const FRAMES: &[u8] = b"rowlock-raft/1";
+/// ALPN name of a request for a tunnel.
+pub(crate) const RELAY: &[u8] = b"rowlock-relay/1";
 
 /// The remote end of a TLS connection, with the certificates that it presented.
 #[derive(Debug)]
@@ -109,6 +112,31 @@ pub(crate) fn buffered(tcp: TcpStream) -> Socket {
 enum Stream {
     Plain(TcpStream),
     Tls(Box<TlsStream<Socket>>),
+    /// A TLS session with one node, within a connection to another.
+    Tunnelled(Box<TlsStream<Connection>>),
+}
+
+trait Io: AsyncRead + AsyncWrite + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Unpin> Io for T {}
+
+impl Stream {
+    fn io(&mut self) -> Pin<&mut dyn Io> {
+        let io: &mut dyn Io = match self {
+            Self::Plain(tcp) => tcp,
+            Self::Tls(stream) => stream.as_mut(),
+            Self::Tunnelled(stream) => stream.as_mut(),
+        };
+        Pin::new(io)
+    }
+
+    fn tcp(&self) -> &TcpStream {
+        match self {
+            Self::Plain(tcp) => tcp,
+            Self::Tls(stream) => stream.get_ref().0.get_ref(),
+            Self::Tunnelled(stream) => stream.get_ref().0.stream.tcp(),
+        }
+    }
 }
 
 /// A connection that gRPC or Raft's frames can run on.
@@ -116,16 +144,30 @@ enum Stream {
 pub struct Connection {
     stream: Stream,
     peer: Option<Arc<Peer>>,
+    /// The connection breaks when the sender is dropped.
+    ended: Option<oneshot::Receiver<()>>,
     _counted: Option<Arc<()>>,
 }
 
 impl Connection {
+    const fn new(stream: Stream, peer: Option<Arc<Peer>>) -> Self {
+        Self { stream, peer, ended: None, _counted: None }
+    }
+
     pub fn plain(tcp: TcpStream) -> Self {
-        Self { stream: Stream::Plain(tcp), peer: None, _counted: None }
+        Self::new(Stream::Plain(tcp), None)
     }
 
     pub(crate) fn tls(stream: TlsStream<Socket>, peer: Arc<Peer>) -> Self {
-        Self { stream: Stream::Tls(Box::new(stream)), peer: Some(peer), _counted: None }
+        Self::new(Stream::Tls(Box::new(stream)), Some(peer))
+    }
+
+    pub(crate) fn tunnelled(stream: TlsStream<Self>, peer: Arc<Peer>) -> Self {
+        Self::new(Stream::Tunnelled(Box::new(stream)), Some(peer))
+    }
+
+    pub(crate) fn ending_with(self, ended: oneshot::Receiver<()>) -> Self {
+        Self { ended: Some(ended), ..self }
     }
 
     /// Counts a connection without TLS: it holds a clone of `plain` while it is open.
@@ -137,9 +179,15 @@ impl Connection {
 
     /// Returns true if both sides agreed on Raft's frames instead of HTTP/2.
     pub fn is_framed(&self) -> bool {
+        self.has_protocol(FRAMES)
+    }
+
+    /// Returns true if the TLS handshake agreed on the protocol with this ALPN name.
+    pub(crate) fn has_protocol(&self, name: &[u8]) -> bool {
         match &self.stream {
             Stream::Plain(_) => false,
-            Stream::Tls(stream) => stream.get_ref().1.alpn_protocol() == Some(FRAMES),
+            Stream::Tls(stream) => stream.get_ref().1.alpn_protocol() == Some(name),
+            Stream::Tunnelled(stream) => stream.get_ref().1.alpn_protocol() == Some(name),
         }
     }
 
@@ -147,7 +195,7 @@ impl Connection {
     pub fn plain_socket(&self) -> Option<&TcpStream> {
         match &self.stream {
             Stream::Plain(tcp) => Some(tcp),
-            Stream::Tls(_) => None,
+            Stream::Tls(_) | Stream::Tunnelled(_) => None,
         }
     }
 
@@ -158,6 +206,7 @@ impl Connection {
         let tcp = match &mut self.stream {
             Stream::Plain(tcp) => tcp,
             Stream::Tls(stream) => stream.get_mut().0.get_mut(),
+            Stream::Tunnelled(stream) => return stream.get_mut().0.move_to_current_runtime(),
         };
 
         // The socket can't be taken out of a TLS stream, so a second descriptor replaces the first.
@@ -183,11 +232,7 @@ impl tonic::transport::server::Connected for Connection {
     type ConnectInfo = Caller;
 
     fn connect_info(&self) -> Caller {
-        let tcp = match &self.stream {
-            Stream::Plain(tcp) => tcp,
-            Stream::Tls(stream) => stream.get_ref().0.get_ref(),
-        };
-        Caller { address: tcp.peer_addr().ok(), peer: self.peer.clone() }
+        Caller { address: self.stream.tcp().peer_addr().ok(), peer: self.peer.clone() }
     }
 }
 
@@ -202,17 +247,20 @@ impl AsyncRead for Connection {
             peer.reader.lock().unwrap_or_else(PoisonError::into_inner).clone_from(context.waker());
         }
         self.check()?;
-        match &mut self.stream {
-            Stream::Plain(tcp) => Pin::new(tcp).poll_read(context, buffer),
-            // A client learns here, and not in the handshake, that its certificate was refused.
-            Stream::Tls(stream) => Pin::new(stream).poll_read(context, buffer).map_err(|error| {
-                let inner = error.get_ref().and_then(|it| it.downcast_ref::<rustls::Error>());
-                match inner.map(explain) {
-                    Some(text) => io::Error::new(error.kind(), text),
-                    None => error,
-                }
-            }),
+
+        if self.ended.take_if(|ended| Pin::new(ended).poll(context).is_ready()).is_some() {
+            let why = "the node can be reached directly again";
+            return Poll::Ready(Err(io::Error::new(io::ErrorKind::ConnectionAborted, why)));
         }
+
+        // A client learns here, and not in the handshake, that its certificate was refused.
+        self.stream.io().poll_read(context, buffer).map_err(|error| {
+            let inner = error.get_ref().and_then(|it| it.downcast_ref::<rustls::Error>());
+            match inner.map(explain) {
+                Some(text) => io::Error::new(error.kind(), text),
+                None => error,
+            }
+        })
     }
 }
 
@@ -223,10 +271,7 @@ impl AsyncWrite for Connection {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         self.check()?;
-        match &mut self.stream {
-            Stream::Plain(tcp) => Pin::new(tcp).poll_write(context, bytes),
-            Stream::Tls(stream) => Pin::new(stream).poll_write(context, bytes),
-        }
+        self.stream.io().poll_write(context, bytes)
     }
 
     fn poll_write_vectored(
@@ -235,30 +280,19 @@ impl AsyncWrite for Connection {
         parts: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         self.check()?;
-        match &mut self.stream {
-            Stream::Plain(tcp) => Pin::new(tcp).poll_write_vectored(context, parts),
-            Stream::Tls(stream) => Pin::new(stream).poll_write_vectored(context, parts),
-        }
+        self.stream.io().poll_write_vectored(context, parts)
     }
 
     fn is_write_vectored(&self) -> bool {
-        match &self.stream {
-            Stream::Plain(tcp) => tcp.is_write_vectored(),
-            Stream::Tls(stream) => stream.is_write_vectored(),
-        }
+        // TLS gathers the parts into records, and a socket takes them in one system call.
+        self.stream.tcp().is_write_vectored()
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match &mut self.stream {
-            Stream::Plain(tcp) => Pin::new(tcp).poll_flush(context),
-            Stream::Tls(stream) => Pin::new(stream).poll_flush(context),
-        }
+        self.stream.io().poll_flush(context)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match &mut self.stream {
-            Stream::Plain(tcp) => Pin::new(tcp).poll_shutdown(context),
-            Stream::Tls(stream) => Pin::new(stream).poll_shutdown(context),
-        }
+        self.stream.io().poll_shutdown(context)
     }
 }

@@ -2,8 +2,9 @@
 //!
 //! Owns: how a certificate names a cluster, a role ([`certificate`]) and a [`Scope`], the three files of a process and
 //! their reload ([`Tls`]), the file by which a node gets them ([`token`]), the verification of the other side
-//! (`verifier`), and the connections that gRPC runs on ([`Connection`], [`channel`]). Must not: know what a role may
-//! call (that is the node's), or make certificates (that is rowctl's).
+//! (`verifier`), and the connections that gRPC runs on ([`Connection`], [`channel`]), also through another node
+//! ([`Dialer`], [`tunnel`]). Must not: know what a role may call (that is the node's), or make certificates (that is
+//! rowctl's).
 //!
 //! Invariants:
 //! - A certificate is refused if the CA has not signed it, if it is out of date or revoked, or if it belongs to
@@ -16,18 +17,21 @@ pub mod certificate;
 mod channel;
 mod connection;
 mod diagnose;
+mod dialer;
 mod explain;
 mod material;
 mod revoked_name;
 mod scope;
 mod tls;
 pub mod token;
+pub mod tunnel;
 mod verifier;
 
 pub use certificate::{Certificate, Identity, Role};
 pub use channel::{channel, connect};
 pub use connection::{Caller, Connection};
 pub use diagnose::diagnose;
+pub use dialer::Dialer;
 pub use material::{Error, Files};
 pub use revoked_name::RevokedName;
 pub use scope::Scope;

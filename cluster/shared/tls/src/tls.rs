@@ -12,19 +12,20 @@ use rustls::server::NoServerSessionStorage;
 use rustls::sign::SingleCertAndKey;
 use rustls::version::TLS13;
 use rustls::{ClientConfig, CommonState, ServerConfig};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
-use tokio_rustls::{TlsAcceptor, TlsConnector};
+use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 use crate::certificate::{Certificate, Identity, Role};
-use crate::connection::{Connection, FRAMES, Peer, buffered};
+use crate::connection::{Connection, FRAMES, Peer, RELAY, buffered};
 use crate::explain::explain;
 use crate::material::{Error, Files, Material};
 use crate::verifier::Verifier;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// First byte of a TLS handshake. HTTP/2 without TLS begins with a letter.
-const HANDSHAKE: u8 = 22;
-const HTTP_2: &[u8] = b"h2";
+pub(crate) const HANDSHAKE: u8 = 22;
+pub(crate) const HTTP_2: &[u8] = b"h2";
 /// Placeholder server name. No certificate contains it: nodes are recognised by their role.
 const ANY_NODE: &str = "node.invalid";
 
@@ -148,7 +149,7 @@ impl Tls {
             .expect("the provider has suites of TLS 1.3")
             .with_client_cert_verifier(Arc::new(verifier))
             .with_cert_resolver(Arc::new(SingleCertAndKey::from(Arc::clone(&material.own))));
-        config.alpn_protocols = vec![FRAMES.to_vec(), HTTP_2.to_vec()];
+        config.alpn_protocols = vec![FRAMES.to_vec(), RELAY.to_vec(), HTTP_2.to_vec()];
         // Session resumption is off: a resumed session presents no certificate, so a revoked one would keep working.
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
@@ -177,9 +178,38 @@ impl Tls {
         Ok(connection.is_framed().then_some(connection))
     }
 
+    /// Connects to the node at `address` in order to ask it for a tunnel. A node that can't relay chooses HTTP/2.
+    pub async fn connect_to_relay(&self, address: &str) -> io::Result<Connection> {
+        self.connect_offering(address, &[RELAY, HTTP_2]).await
+    }
+
+    /// Begins a TLS session with the node at the far end of a tunnel.
+    pub(crate) async fn connect_within(&self, tunnel: Connection) -> io::Result<Connection> {
+        let (stream, peer) = self.handshake(tunnel, &[HTTP_2], &Arc::default()).await?;
+        Ok(Connection::tunnelled(stream, peer))
+    }
+
     async fn connect_offering(&self, address: &str, protocols: &[&[u8]]) -> io::Result<Connection> {
-        let (material, seen) = (self.shared.material(), Arc::new(OnceLock::new()));
-        let verifier = Verifier { material: Arc::clone(&material), seen: Arc::clone(&seen) };
+        let (socket, seen) = (buffered(dial(address).await?), Arc::new(OnceLock::new()));
+        match self.handshake(socket, protocols, &seen).await {
+            Ok((stream, peer)) => Ok(Connection::tls(stream, peer)),
+            Err(error) if self.is_optional && seen.get().is_none() => {
+                tracing::debug!(%error, "a node has no TLS yet");
+                Ok(Connection::plain(dial(address).await?))
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Runs a client's side of the handshake. `seen` gets the node's certificate, also if that is refused.
+    async fn handshake<Io: AsyncRead + AsyncWrite + Unpin>(
+        &self,
+        socket: Io,
+        protocols: &[&[u8]],
+        seen: &Arc<OnceLock<Certificate>>,
+    ) -> io::Result<(TlsStream<Io>, Arc<Peer>)> {
+        let material = self.shared.material();
+        let verifier = Verifier { material: Arc::clone(&material), seen: Arc::clone(seen) };
         let mut config = ClientConfig::builder_with_provider(Arc::clone(&material.provider))
             .with_protocol_versions(&[&TLS13])
             .expect("the provider has suites of TLS 1.3")
@@ -190,22 +220,16 @@ impl Tls {
         config.resumption = Resumption::disabled();
         config.enable_sni = false;
         let name = ServerName::try_from(ANY_NODE).expect("it is a DNS name");
-        let socket = buffered(dial(address).await?);
-        match TlsConnector::from(Arc::new(config)).connect(name, socket).await {
-            Ok(stream) => {
-                let peer = self.shared.register_peer(&material, stream.get_ref().1, &seen);
-                Ok(Connection::tls(stream.into(), peer))
-            }
-            Err(error) if self.is_optional && seen.get().is_none() => {
-                tracing::debug!(%error, "a node has no TLS yet");
-                Ok(Connection::plain(dial(address).await?))
-            }
-            Err(error) => Err(io::Error::new(error.kind(), refused(&error, &seen))),
-        }
+
+        let connected = TlsConnector::from(Arc::new(config)).connect(name, socket).await;
+        let stream =
+            connected.map_err(|error| io::Error::new(error.kind(), refused(&error, seen)))?;
+        let peer = self.shared.register_peer(&material, stream.get_ref().1, seen);
+        Ok((stream.into(), peer))
     }
 }
 
-async fn dial(address: &str) -> io::Result<TcpStream> {
+pub(crate) async fn dial(address: &str) -> io::Result<TcpStream> {
     let tcp = TcpStream::connect(address).await?;
     tcp.set_nodelay(true)?;
     Ok(tcp)

@@ -186,6 +186,29 @@ fn silent_cluster_is_one_finding_with_each_reason() {
 }
 
 #[test]
+fn cluster_that_answers_is_not_taken_for_lost_because_this_computer_has_no_route() {
+    let tunnel_to_old_nodes = |facts: &mut Facts| {
+        NODES.into_iter().for_each(|node| silence(facts, node, Silence::TimedOut));
+        facts.map_source = Some("localhost:9".to_owned());
+    };
+    check(tunnel_to_old_nodes, &["no-route 1 2 3"], "localhost:9 answers");
+    check(tunnel_to_old_nodes, &["no-route 1 2 3"], "node 2 (h:2): no answer came in time");
+
+    let only_a_follower = |facts: &mut Facts| {
+        [1, 2].into_iter().for_each(|node| silence(facts, node, Silence::TimedOut));
+        facts.view.reached = NODES.into();
+    };
+    check(only_a_follower, &["no-route 1 2"], "recorded addresses");
+
+    for change in [tunnel_to_old_nodes, only_a_follower] {
+        let mut facts = healthy();
+        change(&mut facts);
+        let text = Report::of(&facts).text();
+        assert!(!text.contains("survivor") && !text.contains("disasters.md"), "{text}");
+    }
+}
+
+#[test]
 fn unreachable_node_gets_the_command_that_fits_its_cluster() {
     check(|facts| silence(facts, 3, Silence::Refused), &["node-unreachable 3"], "systemctl start");
     check(|facts| silence(facts, 3, Silence::TimedOut), &["node-unreachable 3"], "frozen");
@@ -243,6 +266,7 @@ fn refusals_are_blamed_on_the_node_that_differs() {
 #[test]
 fn alarms_are_grouped_by_kind_and_explain_lag() {
     check(|facts| all(facts, |it| raise(it, "disk-low", None)), &["disk-low 1 2 3"], "df -h");
+    check(|facts| all(facts, |it| raise(it, "memory-low", None)), &["memory-low 1 2 3"], "top");
     for (kind, command) in [("disk-slow", "iostat"), ("starved", "vmstat"), ("new", "journalctl")] {
         let slow = |node: &mut Reading| {
             raise(node, kind, None);

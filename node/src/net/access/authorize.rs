@@ -14,7 +14,7 @@ use tonic::body::Body;
 use tonic::codegen::http::{Request, Response};
 use tower::{Layer, Service};
 
-use super::calls::{Call, RAFT_FRAMES, find};
+use super::calls::{Call, GET_MAP, RAFT_FRAMES, find};
 use super::incoming::LoggedRefusals;
 use super::scopes::{self, Permit};
 use super::{AUDIT, removed};
@@ -41,6 +41,11 @@ impl AuthorizeLayer {
     /// Returns true if the caller may send Raft's frames, on a connection that has no gRPC.
     pub(crate) fn admits_frames(&self, caller: &Caller) -> bool {
         matches!(self.admit(caller, &RAFT_FRAMES), Ok(Permit::Granted))
+    }
+
+    /// Returns true if the caller may reach other nodes through this one. That gives it no more than their addresses do.
+    pub(crate) fn admits_relay(&self, caller: &Caller) -> bool {
+        matches!(self.admit(caller, &GET_MAP), Ok(Permit::Granted))
     }
 
     /// Fails, and logs why, unless the caller may make this call.
@@ -164,7 +169,7 @@ fn outside_scope(caller: &Caller, call: &str) -> Status {
     Status::permission_denied(scopes::denial(Scope::of(caller), &format!("call {call}")))
 }
 
-fn address(caller: &Caller) -> String {
+pub(crate) fn address(caller: &Caller) -> String {
     caller.address().map_or_else(|| "gone".to_owned(), |address| address.to_string())
 }
 

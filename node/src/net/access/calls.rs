@@ -11,6 +11,8 @@ use rowlock_tls::Role::{self, Api, Node, Operator, ReadOnly};
 
 /// It has a name, since the frames also arrive without gRPC.
 pub(super) const RAFT_FRAMES: Call = unaudited("Raft/Frames", &[Node]);
+/// It has a name, since it also decides who may have a connection relayed.
+pub(super) const GET_MAP: Call = unaudited("Inventory/GetMap", &[Node, Api, Operator, ReadOnly]);
 
 pub const CALLS: &[Call] = &[
     RAFT_FRAMES,
@@ -19,7 +21,7 @@ pub const CALLS: &[Call] = &[
     unaudited("Inventory/Exchange", &[Api, Operator]),
     unaudited("Inventory/Execute", &[Api, Operator]),
     unaudited("Inventory/Watch", &[Api, Operator]),
-    unaudited("Inventory/GetMap", &[Node, Api, Operator, ReadOnly]),
+    GET_MAP,
     unaudited("Cluster/Status", &[Node, Operator, ReadOnly]),
     unaudited("Cluster/ReplicaDigest", &[Operator, ReadOnly]),
     unaudited("Cluster/Audit", &[Operator, ReadOnly]),

@@ -30,7 +30,7 @@ use rowlock_tls::{Expiry, Role, Tls};
 
 use crate::base::config::Config;
 
-pub(crate) use authorize::AuthorizeLayer;
+pub(crate) use authorize::{AuthorizeLayer, address};
 pub(crate) use command_audit::{CommandAudit, Counts};
 pub(crate) use incoming::incoming;
 pub(crate) use removed::{disconnect_removed, is_removal_of};

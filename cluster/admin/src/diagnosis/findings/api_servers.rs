@@ -192,7 +192,7 @@ impl<'a> Checks<'a> {
             ),
         };
         let why = format!(
-            "This node misses announcements that others get, so a firewall or a route probably blocks the way. {effect}."
+            "This node misses announcements that others get, so a firewall or a route probably blocks the way, and no other node relays. {effect}."
         );
 
         let mut finding = Finding::new("api-server-cut-off", MANUAL, &what, &why).look(

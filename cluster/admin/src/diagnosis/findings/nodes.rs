@@ -24,26 +24,15 @@ impl Checks<'_> {
             return;
         }
 
-        let nodes = facts.later.0.iter();
-        let nodes = nodes.filter_map(|(id, it)| Some((self.node(*id), it.as_ref().err()?.clone())));
-        let silent: Vec<_> = facts.silent.iter().cloned().chain(nodes).collect();
-        let each: Vec<_> = silent.iter().map(|(who, why)| format!("{who}: {why}")).collect();
-        let why = format!("{}.", each.join("; "));
-        let mut finding = Finding::new("no-answer", UNREACHABLE, "no node answers", &why);
-        if silent.iter().any(|(_, why)| matches!(why, Silence::Other(_))) {
-            let certificate =
-                "--tls-ca ca.crt --tls-cert operator-NAME.crt --tls-key operator-NAME.key";
-            finding = match facts.target.certificate {
-                None => finding.step(
-                    "Nodes that use TLS require a client certificate. Pass yours",
-                    &format!("{} {certificate}", self.rowctl("doctor")),
-                ),
-                Some(_) => finding.look(
-                    "Check that your certificate belongs to this cluster, and is neither expired nor revoked",
-                    &self.commands.cert("list"),
-                ),
-            };
+        // An endpoint has given the map, so the cluster runs, and nothing suggests that it needs a start or a rescue.
+        if facts.silent.is_empty() {
+            return self.no_route(facts.later.0.keys().copied().collect());
         }
+
+        let each: Vec<_> = facts.silent.iter().map(|(who, why)| format!("{who}: {why}")).collect();
+        let why = format!("{}.", each.join("; "));
+        let finding = Finding::new("no-answer", UNREACHABLE, "no node answers", &why);
+        let mut finding = self.with_certificate_check(finding, facts.silent.iter().map(|it| &it.1));
 
         let start = match facts.target.playground {
             Some(_) => "Restart each node that is down",
@@ -63,6 +52,55 @@ impl Checks<'_> {
             );
         }
         self.findings.push(finding);
+    }
+
+    /// Reports nodes that are silent although the cluster answers, and seems to have them.
+    pub(super) fn no_route(&mut self, nodes: BTreeSet<u64>) {
+        let facts = self.facts;
+        let silent: Vec<_> = nodes
+            .iter()
+            .filter_map(|node| Some((self.node(*node), facts.later.0.get(node)?.as_ref().err()?)))
+            .collect();
+
+        let source = facts.map_source.as_deref().unwrap_or("an endpoint");
+        let what =
+            format!("{source} answers, but {} can't be asked from here", named("node", &nodes));
+        let each: Vec<_> = silent.iter().map(|(who, why)| format!("{who}: {why}")).collect();
+        let why = format!(
+            "Neither the recorded addresses nor a relay gave an answer, and the cluster may be healthy. {}.",
+            each.join("; ")
+        );
+
+        let finding = Finding::new("no-route", UNREACHABLE, &what, &why);
+        let finding = self.with_certificate_check(finding, silent.iter().map(|it| it.1)).look(
+            "Nodes before release 0.4 don't relay. Ask from a machine that reaches the recorded addresses",
+            &self.rowctl("doctor"),
+        );
+        self.findings.push(finding.nodes(nodes.iter().copied()));
+        self.explained_nodes.extend(nodes);
+    }
+
+    /// Adds a step about the operator's certificate, if that may be the cause of a silence.
+    fn with_certificate_check<'a>(
+        &self,
+        finding: Finding,
+        mut silences: impl Iterator<Item = &'a Silence>,
+    ) -> Finding {
+        if !silences.any(|why| matches!(why, Silence::Other(_))) {
+            return finding;
+        }
+
+        let flags = "--tls-ca ca.crt --tls-cert operator-NAME.crt --tls-key operator-NAME.key";
+        match self.facts.target.certificate {
+            None => finding.step(
+                "Nodes that use TLS require a client certificate. Pass yours",
+                &format!("{} {flags}", self.rowctl("doctor")),
+            ),
+            Some(_) => finding.look(
+                "Check that your certificate belongs to this cluster, and is neither expired nor revoked",
+                &self.commands.cert("list"),
+            ),
+        }
     }
 
     pub(super) fn refused_nodes(&mut self) {
@@ -252,6 +290,15 @@ impl Checks<'_> {
                 finding.look(
                     "Consumers that are behind keep data on disk",
                     &self.rowctl("feed consumers"),
+                )
+            }
+            "memory-low" => {
+                let effect = "A shard refuses new holds while a majority of its nodes are low on memory. Payments and \
+                              scans go on, and sales resume as holds end.";
+                new("low-memory", "memory is nearly used up on", effect).look(
+                    "If it lasts, give the nodes more memory or a larger --memory, and restart them one at a time. This \
+                     shows the busiest events",
+                    &self.rowctl("top"),
                 )
             }
             "disk-slow" => {

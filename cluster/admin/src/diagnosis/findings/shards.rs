@@ -34,6 +34,16 @@ impl Checks<'_> {
             return;
         }
         let gone: BTreeSet<u64> = lost.iter().flat_map(|it| &it.gone).copied().collect();
+
+        // A node that is silent only towards this computer still votes.
+        let is_only_unreached = |node: &u64| {
+            self.facts.later.get(*node).is_none() && self.facts.view.reached.contains(node)
+        };
+        if gone.iter().all(is_only_unreached) {
+            self.explained_shards.extend(lost.iter().map(|it| it.shard));
+            return self.no_route(gone);
+        }
+
         let each = gone.iter().map(|node| match self.facts.later.0.get(node) {
             Some(Err(silence)) => format!("{}: {silence}", self.node(*node)),
             Some(Ok(_)) | None => format!("{}: it came back without its data", self.node(*node)),
