@@ -20,6 +20,12 @@ pub const fn restores(revision: u64) -> u64 {
     revision / REVISIONS_SKIPPED
 }
 
+/// Returns the number of changes after `position` and up to `revision`, without the revisions that restores skipped.
+/// Across a restore into more shards it is an upper bound.
+pub const fn changes_between(position: u64, revision: u64) -> u64 {
+    (revision % REVISIONS_SKIPPED).saturating_sub(position % REVISIONS_SKIPPED)
+}
+
 pub fn write_chunk(chunk: &[u8], to: &mut impl Write) -> io::Result<()> {
     let len = u32::try_from(chunk.len()).map_err(io::Error::other)?;
     to.write_all(&len.to_be_bytes())?;
@@ -46,6 +52,13 @@ pub fn read_chunk(from: &mut impl Read) -> io::Result<Option<Vec<u8>>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn skipped_revisions_are_not_counted_as_changes() {
+        let began = REVISIONS_SKIPPED + 9;
+        assert_eq!([4, 9, 10, began].map(|it| changes_between(it, began)), [5, 0, 0, 0]);
+        assert_eq!(changes_between(4, began + REVISIONS_SKIPPED + 2), 7);
+    }
 
     #[test]
     fn chunks_are_read_as_they_were_written_and_none_is_cut() {

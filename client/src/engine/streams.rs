@@ -212,8 +212,8 @@ fn may_move_seats(kind: &ChangeKind, of: EventId) -> bool {
 pub enum Notice {
     /// A change. Its shard and revision together identify it.
     Changed { shard: ShardId, change: Box<Change> },
-    /// Changes of this shard were deleted before they were handled. Read what you need again, as with
-    /// [`Event::orders`].
+    /// Changes of this shard were deleted before they were handled, or a restore may have lost some that were. Read what
+    /// you need again, as with [`Event::orders`].
     Gap { shard: ShardId },
 }
 
@@ -296,6 +296,10 @@ where
             (self.handler)(notice).await.map_err(|error| error.to_string())?;
         }
         Ok(())
+    }
+
+    async fn restored(&mut self, shard: ShardId, _began: u64) -> Result<(), String> {
+        (self.handler)(Notice::Gap { shard }).await.map_err(|error| error.to_string())
     }
 
     async fn read_anew(&mut self, shard: ShardId, _oldest: Option<u64>) -> Result<u64, String> {

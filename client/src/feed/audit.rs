@@ -18,7 +18,7 @@ use crate::transport::wire::{FromWire, IntoWire, UNEXPECTED, decode};
 
 /// Head of an event's audit chain.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromWire)]
-#[wire(message = AuditHead, except(event_no, backup_revisions, restored_head, restored_changes, origin_revisions))]
+#[wire(message = AuditHead, except(event_no, backup_revisions, restored_head, restored_changes, origin_revisions, backup_clusters))]
 pub struct AuditHead {
     pub head: [u8; 32],
     /// Number of changes in the chain.

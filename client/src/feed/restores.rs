@@ -62,6 +62,8 @@ pub struct Restores {
     pub head: Option<AuditHead>,
     /// For each restore, the last revision of the shard that had the event before. Empty if the node does not say.
     origin_revisions: Vec<u64>,
+    /// For every restore, the id of the cluster that was backed up, if it is known.
+    backup_clusters: Vec<Option<[u8; 16]>>,
 }
 
 impl Restores {
@@ -76,6 +78,12 @@ impl Restores {
     /// Returns true if the old cluster made the change with this revision after its backup, so that it is lost.
     pub fn is_lost(&self, revision: u64) -> bool {
         self.gaps().any(|(ended, began)| (ended + 1..=began).contains(&revision))
+    }
+
+    /// Returns the id of the earlier cluster that made the change with this revision. `None` if this cluster made it, or
+    /// if the restore recorded no id.
+    pub fn earlier_cluster(&self, revision: u64) -> Option<[u8; 16]> {
+        *self.backup_clusters.get(usize::try_from(restores(revision)).ok()?)?
     }
 
     /// Returns the revision after which the history continues: `revision` itself, unless a backup ended there.
@@ -110,8 +118,10 @@ impl Client {
             let head = began.zip(now.restored_head.as_ref().try_into().ok());
             let changes = now.restored_changes;
             let head = head.map(|(revision, head)| AuditHead { head, changes, revision });
-            let v1::AuditHead { backup_revisions, origin_revisions, .. } = now;
-            Ok(Restores { backup_revisions, head, origin_revisions })
+
+            let v1::AuditHead { backup_revisions, origin_revisions, backup_clusters, .. } = now;
+            let backup_clusters = backup_clusters.iter().map(|id| id[..].try_into().ok()).collect();
+            Ok(Restores { backup_revisions, head, origin_revisions, backup_clusters })
         })
         .await
     }
@@ -207,8 +217,8 @@ mod tests {
 
     #[test]
     fn history_of_a_divided_shard_continues_after_the_greatest_revision() {
-        let restores =
-            Restores { backup_revisions: vec![9], head: None, origin_revisions: vec![5] };
+        let (backup_revisions, origin_revisions) = (vec![9], vec![5]);
+        let restores = Restores { backup_revisions, origin_revisions, ..Restores::default() };
         let began = REVISIONS_SKIPPED + 9;
         assert_eq!([4, 5].map(|it| restores.continues_after(it)), [4, began]);
         assert_eq!(

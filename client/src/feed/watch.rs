@@ -1,12 +1,18 @@
 //! The change feed of one shard, across losses of nodes and changes of leader. `transport/feed_balance.rs` chooses the
 //! replica.
+//!
+//! After a restore, a feed may still have changes of the old cluster, for consumers that owe messages about them. Other
+//! watchers never get those: their events may be in other shards now, and the old cluster's later changes are missing.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use prost::Message as _;
-use rowlock_proto::failure::{FailureCode, OLDEST_REVISION_KEY};
+use rowlock_proto::backup::{REVISIONS_SKIPPED, restores};
+use rowlock_proto::failure::{
+    FailureCode, NEWEST_REVISION_KEY, OLDEST_REVISION_KEY, RESTORE_GAP_KEY,
+};
 use rowlock_proto::{NodeId, v1};
 use tokio::time::Instant;
 use tonic::{Code, Status};
@@ -51,6 +57,10 @@ pub struct Watch {
     compacted_since: Option<Instant>,
     /// True if changes keep their encoded bytes.
     encoded: bool,
+    /// See [`Self::across_restores`].
+    crosses_restores: bool,
+    /// A revision that the last restore has skipped, once the next change is known to be from before it.
+    skipped: Option<u64>,
     feed: Option<Follower>,
     /// Time until which this replica may be silent. It is kept between calls, for callers with short timeouts.
     silent_until: Option<Instant>,
@@ -69,6 +79,8 @@ impl Client {
             oldest: None,
             compacted_since: None,
             encoded: false,
+            crosses_restores: false,
+            skipped: None,
             feed: None,
             silent_until: None,
         }
@@ -86,7 +98,16 @@ impl Watch {
         self
     }
 
-    /// The revision of the last change that was given out.
+    /// Also gives out the changes that restores have kept for named consumers, and goes on after the revisions that each
+    /// restore has skipped. The changes of one batch are still consecutive.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn across_restores(mut self) -> Self {
+        self.crosses_restores = true;
+        self
+    }
+
+    /// The revision after which the feed goes on: that of the last change that was given out.
     pub fn after(&self) -> u64 {
         self.after
     }
@@ -131,6 +152,11 @@ impl Watch {
 
     /// Skips changes that were seen before. Returns `None` if the feed has a gap here and has to be reopened.
     fn take(&mut self, message: Arc<FeedMessage>) -> Result<Option<SharedBatch>, WatchError> {
+        if self.skip_old_cluster(self.after, message.revision) {
+            self.feed = None;
+            return Ok(None);
+        }
+
         let start = message.changes.iter().take_while(|it| it.revision <= self.after).count();
         let mut range = start..start;
         for change in &message.changes[start..] {
@@ -170,6 +196,21 @@ impl Watch {
         FeedKey { shard: self.shard.0, keeps_encoded: self.encoded }
     }
 
+    /// Returns true if the changes after `revision` are from before the last restore of a shard at `newest`, and not
+    /// wanted. The next request is then for a skipped revision, which nodes answer with the new cluster's first one.
+    fn skip_old_cluster(&mut self, revision: u64, newest: u64) -> bool {
+        let is_skipped = !self.crosses_restores && restores(revision) < restores(newest);
+        if is_skipped {
+            self.skipped = Some(restores(newest) * REVISIONS_SKIPPED - 1);
+        }
+        is_skipped
+    }
+
+    /// Returns the revision after which the feed is requested.
+    fn start(&self) -> u64 {
+        self.skipped.unwrap_or(self.after)
+    }
+
     fn patience(&mut self) -> Instant {
         *self.silent_until.get_or_insert_with(|| Instant::now() + SILENCE_MAX)
     }
@@ -177,7 +218,7 @@ impl Watch {
     /// Joins the feed that other watchers of this client share, if it has the next change.
     fn join(&mut self) {
         let feeds = self.client.shared_feeds();
-        let other = feeds.join(self.key(), self.after, self.feed.as_ref());
+        let other = feeds.join(self.key(), self.start(), self.feed.as_ref());
         self.feed = other.or_else(|| self.feed.take());
     }
 
@@ -185,14 +226,14 @@ impl Watch {
         let map = self.client.shard_map();
         let node = self.client.feed_node(&map, self.key(), self.failed);
         let node = node.ok_or(WatchError::NoShard(self.shard.0))?;
-        let request = v1::WatchRequest { shard: self.shard.0, after: self.after };
+        let request = v1::WatchRequest { shard: self.shard.0, after: self.start() };
         let connection = Arc::clone(&node.connection);
         let opened = tokio::time::timeout_at(self.patience(), connection.watch(request)).await;
         match opened {
             Ok(Ok(feed)) => {
                 (self.silent_until, self.failed) = (None, None);
                 let feeds = self.client.shared_feeds();
-                self.feed = Some(feeds.open(self.key(), self.after, node.id, connection, feed));
+                self.feed = Some(feeds.open(self.key(), self.start(), node.id, connection, feed));
                 return Ok(());
             }
             Ok(Err(status)) => {
@@ -224,8 +265,23 @@ impl Watch {
         if FailureCode::of(status) != Some(FailureCode::FeedCompacted) {
             return Ok(());
         }
-        let oldest = status.metadata().get(OLDEST_REVISION_KEY);
-        let oldest: Option<u64> = oldest.and_then(|value| value.to_str().ok()?.parse().ok());
+        let revision = |key: &str| status.metadata().get(key)?.to_str().ok()?.parse::<u64>().ok();
+        let (oldest, newest) = (revision(OLDEST_REVISION_KEY), revision(NEWEST_REVISION_KEY));
+        if oldest.zip(newest).is_some_and(|(oldest, newest)| self.skip_old_cluster(oldest, newest))
+        {
+            return Ok(());
+        }
+
+        // All replicas have the same restores, so one answer is enough.
+        if self.crosses_restores
+            && status.metadata().contains_key(RESTORE_GAP_KEY)
+            && let Some(began) = oldest
+        {
+            self.after = self.after.max(began);
+            self.has_more();
+            return Ok(());
+        }
+
         self.oldest = self.oldest.into_iter().chain(oldest).min();
         let since = *self.compacted_since.get_or_insert_with(Instant::now);
         let map = self.client.shard_map();

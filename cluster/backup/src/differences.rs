@@ -41,14 +41,15 @@ pub fn after_restore() -> Vec<Difference> {
           have expired.", ""),
         ("accounts", "Later accounts and sessions are lost. Old passwords, deleted accounts, removed members and \
           revoked API keys and sessions are valid again.", "Delete, remove and revoke them again."),
-        ("emails, SMS and webhooks", "Those that were sent may describe lost changes. None is sent again, and those \
-          that still waited in the change feed are lost.",
-         "Send those tickets again, and tell the receivers of webhooks and broker messages."),
+        ("emails, SMS and webhooks", "Those that were sent may describe lost changes. Those that were still owed \
+          are sent, so some may come twice, with the same id.",
+         "Tell the receivers of webhooks and broker messages that later changes are lost."),
         ("keys of API servers", "With new keys, guests' links end and webhook signatures change. Tickets are admitted if \
           their key was recorded, even if it was dropped later.",
          "Use the old keys. Check `rowctl keys list`, and drop or retire stolen ones again."),
         ("idempotency keys", "Later requests are forgotten, so a repeat of one is carried out anew.", ""),
-        ("change feeds and audits", "Feeds begin at the restore, and named consumers read the whole state again.",
+        ("change feeds and audits", "Feeds begin at the restore. Named consumers first get the changes that they had \
+          not acknowledged.",
          "Keep the old feed archive for `rowctl audit --from`, and start a new one."),
     ];
     all.map(|(what, state, action)| Difference { what, state, action }).into()

@@ -18,7 +18,7 @@ use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::reporter::Reporter;
 use rowlock_facts::job_consumers::is_job_consumer;
 use rowlock_location::Location;
-use rowlock_proto::backup::RESTORE_CONSUMER;
+use rowlock_proto::backup::{RESTORE_CONSUMER, changes_between};
 use rowlock_proto::v1;
 use rowlock_proto::v1::seal::Stage;
 use serde::Serialize;
@@ -43,6 +43,7 @@ const CONNECT_WAIT_MAX: Duration = Duration::from_secs(2);
 const WEBHOOK_RETRIES: &str = "webhook-retries";
 /// Likewise while the consumer `user-lists` reads the whole state.
 const LISTS_READING: &str = "user-lists.reading";
+const LEFT_TO_SUCCESSOR: &str = "The successor then sends the remaining messages, provided that this cluster has finalised version 5";
 const PAGE_ORGANISATIONS: u32 = 200;
 
 #[derive(Clone, Debug, clap::Args)]
@@ -52,7 +53,8 @@ pub struct Args {
     /// it behind, and again in the pause.
     #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=3600))]
     drain_seconds: u64,
-    /// Don't wait for this consumer (see `rowctl feed consumers`). It never gets the changes that it lacks. Repeatable.
+    /// Don't wait for this consumer (see `rowctl feed consumers`). From cluster version 5, it gets its remaining changes
+    /// from the successor, unless it is a feed archive. Repeatable.
     #[arg(long, value_name = "CONSUMER")]
     abandon: Vec<String>,
     /// Seal although no `restore --take-over` is ready. The pause then lasts for a whole restore.
@@ -66,7 +68,7 @@ pub struct Sealed {
     /// Time of the last sale.
     pub paused: Timestamp,
     pub shards: Vec<End>,
-    /// Number of changes that each consumer has not handled, and never will.
+    /// Number of changes that each consumer has not handled in this cluster.
     pub unhandled: BTreeMap<String, u64>,
 }
 
@@ -408,7 +410,9 @@ async fn lags(
         for consumer in consumers.value.into_iter().filter(|it| it.position < *target) {
             let name = consumer.name;
             if needs_every_change(&name) && !abandoned.contains(&name) {
-                *lags.entry(name).or_default() += target - consumer.position;
+                // A consumer that has yet to pass a restore is behind, even if no change is left.
+                *lags.entry(name).or_default() +=
+                    changes_between(consumer.position, *target).max(1);
             }
         }
     }
@@ -447,8 +451,8 @@ async fn drain(
         if began.elapsed().as_secs() >= args.drain_seconds {
             ensure!(!lags.is_empty(), "the change feeds are still growing");
             bail!(
-                "consumers are behind, and a successor does not have their changes: {}. Keep the API servers and \
-                 `rowctl feed` services running, increase --drain-seconds, or skip a consumer with --abandon NAME",
+                "consumers are behind: {}. Keep the API servers and `rowctl feed` services running, increase \
+                 --drain-seconds, or skip a consumer with --abandon NAME. {LEFT_TO_SUCCESSOR}",
                 described(&lags)
             );
         }
@@ -478,7 +482,7 @@ fn described(lags: &BTreeMap<String, u64>) -> String {
     each.collect::<Vec<_>>().join(", ")
 }
 
-/// Fails if a webhook endpoint lags, unless the operator has given its messages up.
+/// Fails if a webhook endpoint lags, unless the operator leaves its messages to the successor.
 async fn check_webhooks(client: &Client, args: &Args) -> anyhow::Result<()> {
     if args.abandon.iter().any(|name| name == WEBHOOK_RETRIES) {
         return Ok(());
@@ -486,8 +490,8 @@ async fn check_webhooks(client: &Client, args: &Args) -> anyhow::Result<()> {
     let late = late_endpoints(client).await?;
     ensure!(
         late.is_empty(),
-        "webhook endpoints of {} have yet to accept messages, which a successor can't send. Wait for them, or \
-         discard the messages with --abandon {WEBHOOK_RETRIES}",
+        "webhook endpoints of {} have yet to accept messages. Wait for them, or go on with --abandon \
+         {WEBHOOK_RETRIES}. {LEFT_TO_SUCCESSOR}",
         late.into_iter().collect::<Vec<_>>().join(", ")
     );
     Ok(())

@@ -2,6 +2,7 @@
 
 use rowlock_client::types::ShardId;
 use rowlock_cluster_base::context::Context;
+use rowlock_proto::backup::changes_between;
 use serde::Serialize;
 
 #[derive(Debug, Serialize)]
@@ -37,7 +38,7 @@ pub async fn list(context: &Context) -> anyhow::Result<Vec<Consumer>> {
                 shard: shard.0,
                 name: consumer.name,
                 position: consumer.position,
-                lag: revision.saturating_sub(consumer.position),
+                lag: changes_between(consumer.position, revision),
                 still_ms: now_ms.saturating_sub(consumer.moved_ms),
                 lease_left_ms: live.as_ref().map(|lease| lease.until_ms - now_ms),
                 holder: live.map(|lease| lease.holder),

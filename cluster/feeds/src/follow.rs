@@ -10,6 +10,7 @@ use anyhow::Context as _;
 use rowlock_client::Client;
 use rowlock_client::consume::{Consumer, Handle};
 use rowlock_client::types::{Change, ShardId};
+use rowlock_proto::backup::changes_between;
 use tokio::sync::{Notify, watch};
 
 /// Time until others take over from a process that is gone.
@@ -138,13 +139,20 @@ impl<W: Work> Handle for Follower<W> {
         Ok(())
     }
 
+    async fn restored(&mut self, _: ShardId, began: u64) -> Result<(), Failure> {
+        self.reached(began);
+        Ok(())
+    }
+
     /// The cluster can't give back changes that are gone; an archive of the feed may have them.
     async fn read_anew(&mut self, shard: ShardId, oldest: Option<u64>) -> Result<u64, Failure> {
         let oldest =
             oldest.context("no node reported the oldest revision of the feed").map_err(Failure)?;
         let after = self.followed.revision;
         if oldest > after {
-            self.followed.work.missed(shard, after, oldest);
+            if changes_between(after, oldest) > 0 {
+                self.followed.work.missed(shard, after, oldest);
+            }
             self.reached(oldest);
         }
         Ok(self.followed.revision)

@@ -191,6 +191,45 @@ fn in_order(messages: &[Value]) -> BTreeMap<String, usize> {
 }
 
 #[tokio::test]
+async fn events_that_were_owed_at_a_restore_into_more_shards_keep_their_id_and_source() {
+    let old = Playground::start("--nodes 1 --apis 0 --shards 2");
+    let client = old.client().await;
+    let events = make_events(&client, 4, 10).await;
+    for shard in [0, 1].map(ShardId) {
+        client.register_consumer(shard, "events-nats", None).await.unwrap();
+    }
+    for &event in &events {
+        trade(&client, event, 0).await;
+    }
+    old.json("backup create backup");
+
+    // Each cluster has a broker of its own, since one broker would drop the repeats.
+    let publish = async |cluster: &Playground, name: &str| {
+        let nats = Nats { dir: cluster.dir.join(name), port: ports::reserve(1) };
+        std::fs::create_dir(&nats.dir).unwrap();
+        let _broker = nats.start(100_000);
+        let line = format!("feed publish --dead-letters {name}/letters --nats {}", nats.url());
+        let _publisher = cluster.spawn(&line);
+        caught_up(&cluster.client().await, "events-nats").await;
+        BTreeSet::from_iter(nats.read().iter().map(|message| message["event"].to_string()))
+    };
+    let original = publish(&old, "old-broker").await;
+    assert_eq!(original.len(), 4 * events.len());
+
+    let new = old.sibling("new");
+    new.up("--nodes 1 --apis 0 --restore backup --shards 3 --allow-outbound").exits(0);
+    let client = new.client().await;
+    trade(&client, events[0], 2).await;
+    let published = publish(&new, "new-broker").await;
+
+    let id = client.map().cluster.map(|byte| format!("{byte:02x}")).concat();
+    let own_source = format!("/rowlock/{id}/");
+    let (later, owed): (BTreeSet<_>, BTreeSet<_>) =
+        published.into_iter().partition(|event| event.contains(&own_source));
+    assert_eq!((owed, later.len()), (original, 4));
+}
+
+#[tokio::test]
 async fn events_survive_broker_downtime_and_oversized_ones_are_dead_lettered() {
     let cluster = Playground::start("--nodes 1 --apis 0 --shards 2");
     let port = ports::reserve(4);

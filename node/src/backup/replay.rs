@@ -7,6 +7,7 @@
 //! - The result depends on the backup, the log and the time alone, not on how far the archive goes or how it is cut
 //!   into segments. So entries without commands, which change no record, are left out. So is housekeeping at the end,
 //!   which the archive may get only later.
+//! - The result has the replayed changes that named consumers had yet to acknowledge, as a backup of that moment would.
 //! - An entry that can't be read or applied ends the replay with an error. None is skipped.
 
 use std::fs::File;
@@ -20,6 +21,7 @@ use rowlock_core::codec;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{ShardId, backup, v1};
 use rowlock_raft_store::audit::ChangeBytes;
+use rowlock_raft_store::feed::Retention;
 use rowlock_raft_store::snapshot::{BackupPoint, SnapshotReader};
 use rowlock_raft_store::store::{self, Tuning};
 use rowlock_raft_store::{manual_driver, raft_bytes};
@@ -97,7 +99,10 @@ async fn replay(args: &Args) -> anyhow::Result<Replayed> {
 /// Returns the settings of a store in which a log is replayed.
 pub(crate) fn tuning() -> Tuning {
     let change_bytes = ChangeBytes(change_bytes);
-    Tuning { flush_interval_ms: None, change_bytes, ..Tuning::default() }
+
+    // The old cluster may have kept more for its consumers than the default. The new one applies its own limit.
+    let feed = Retention { pinned_bytes_max: u64::MAX, ..Retention::default() };
+    Tuning { flush_interval_ms: None, change_bytes, feed, ..Tuning::default() }
 }
 
 fn open(log: &Path) -> anyhow::Result<BufReader<File>> {

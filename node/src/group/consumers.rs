@@ -2,6 +2,7 @@
 
 mod lease_filter;
 
+use rowlock_proto::backup::changes_between;
 use rowlock_types::ConsumerView;
 
 pub(super) use self::lease_filter::LeaseFilter;
@@ -27,7 +28,7 @@ impl Group {
             self.state().read(|state| (state.consumers(), state.revision(), state.clock_ms()));
         let Ok((consumers, revision, clock_ms)) = found else { return Vec::new() };
         let lag = |consumer: ConsumerView| {
-            let changes = revision.saturating_sub(consumer.position);
+            let changes = changes_between(consumer.position, revision);
             let next = || self.state().feed_after(consumer.position, 1).ok()?.first().cloned();
             // If the next change is compacted, the consumer's last acknowledgement bounds its age.
             let oldest = || next().map_or(consumer.moved_ms, |change| change.time_ms);

@@ -123,6 +123,11 @@ impl Feed {
         Ok(Some(Batch { changes, revision: progress.revision, log_time_ms: progress.clock_ms }))
     }
 
+    /// Returns the shard's revision.
+    pub(crate) fn newest(&self) -> u64 {
+        self.progress.borrow().revision
+    }
+
     /// Waits until the next message is due.
     async fn throttle(&self) {
         let Some(since) = self.caught_up else { return };

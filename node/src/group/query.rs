@@ -143,6 +143,8 @@ queries! {
         state(|it| it.terms_of(event, after_code, limit as usize).ok_or(EventNotFound)) => EventTerms;
     GetBuyerRules => BuyerRules(event: EventId), Event(*event),
         state(|it| it.buyer_rules(event).ok_or(EventNotFound)) => BuyerRules;
+    GetSettingsHistory => SettingsHistory(event: EventId), Event(*event),
+        state(|it| it.settings_history(event).ok_or(EventNotFound)) => SettingsHistory;
     GetAuditHead => AuditHead(event: EventId), Flush,
         audit_head(event) => AuditHead(identity);
 
@@ -486,6 +488,9 @@ impl Replica<'_> {
             return Ok(Read { revision, log_time_ms, found: Err(EventNotFound) });
         };
         let restores = handle.restores(no)?;
+        let clusters = restores.backup_clusters.iter();
+        let backup_clusters =
+            clusters.map(|id| id.map_or_else(Vec::new, Vec::from).into()).collect();
         let found = Ok(v1::AuditHead {
             head: head.head.into_wire(),
             changes: head.changes,
@@ -495,6 +500,7 @@ impl Replica<'_> {
             restored_changes: restores.chain.changes,
             backup_revisions: restores.backup_revisions,
             origin_revisions: restores.origin_revisions,
+            backup_clusters,
         });
         Ok(Read { revision: head.revision, log_time_ms, found })
     }

@@ -233,7 +233,8 @@ impl Service {
         self.check_unbegun(&group)?;
         self.require_version(receiver.version()).await?;
         let (moment_ms, now_ms) = (head.moment_unix_ms, self.clock.wall_us() / 1_000);
-        let restore = Restore { moment_ms, now_ms, is_lossless: false };
+        let old_cluster = cluster_of(head.backup.as_ref());
+        let restore = Restore { moment_ms, now_ms, is_lossless: false, old_cluster };
         let revision = install(&group, receiver, members, restore).await?;
         Ok(Response::new(v1::RestoreReply { revision }))
     }
@@ -380,6 +381,11 @@ impl Service {
             ))
         })
     }
+}
+
+/// Returns the id of the cluster that a backup was taken of.
+fn cluster_of(backup: Option<&v1::BackupOrigin>) -> Option<[u8; 16]> {
+    backup?.cluster[..].try_into().ok()
 }
 
 /// Begins a replica with the rows that it has received, and returns its revision.

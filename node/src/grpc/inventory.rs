@@ -154,7 +154,7 @@ impl Service {
             match feed.next().await {
                 Ok(Some(batch)) => Some((Ok(batch.into()), Some(feed))),
                 Ok(None) => None,
-                Err(error) => Some((Err(reply::feed_error(&error)), None)),
+                Err(error) => Some((Err(reply::feed_error(&error, feed.newest())), None)),
             }
         })))
     }

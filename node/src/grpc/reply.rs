@@ -2,7 +2,9 @@
 //!
 //! Replies derive their conversions. Those here are written by hand: `Answer` belongs to the node's groups.
 
-use rowlock_proto::failure::{FailureCode, OLDEST_REVISION_KEY};
+use rowlock_proto::failure::{
+    FailureCode, NEWEST_REVISION_KEY, OLDEST_REVISION_KEY, RESTORE_GAP_KEY,
+};
 use rowlock_proto::v1;
 use rowlock_proto::wire::IntoWire;
 use rowlock_raft_store::feed;
@@ -58,7 +60,7 @@ fn retry(retry: Retry, map: &Map) -> v1::Retry {
         Retry::Overloaded { after_ms } => (Kind::Overloaded, None, after_ms),
         Retry::Unavailable { after_ms } => (Kind::Unavailable, None, after_ms),
         // The flag `down` tells clients that the call had no effect, and to give up soon.
-        Retry::Down | Retry::DiskLow | Retry::Sealed => {
+        Retry::Down | Retry::DiskLow | Retry::MemoryLow | Retry::Sealed => {
             (Kind::Unavailable, None, NO_LEADER_RETRY_MS)
         }
         Retry::UnknownOutcome => (Kind::UnknownOutcome, None, 0),
@@ -70,19 +72,30 @@ fn retry(retry: Retry, map: &Map) -> v1::Retry {
         leader_addr: leader.and_then(|node| map.addr(node)).unwrap_or_default().to_owned(),
         map_epoch: map.record.epoch.max(1),
         retry_after_ms: after_ms,
-        down: matches!(retry, Retry::Down | Retry::DiskLow | Retry::Sealed),
-        disk_low: retry == Retry::DiskLow,
+        down: matches!(retry, Retry::Down | Retry::DiskLow | Retry::MemoryLow | Retry::Sealed),
+        // A client that does not know `memory_low` must give up at once too.
+        disk_low: matches!(retry, Retry::DiskLow | Retry::MemoryLow),
         sealed: retry == Retry::Sealed,
+        memory_low: retry == Retry::MemoryLow,
     }
 }
 
 /// Returns the status with which a feed ends: its beginning is not kept any more, or this node can't read its disk.
-pub(super) fn feed_error(error: &feed::Error) -> Status {
+pub(super) fn feed_error(error: &feed::Error, newest: u64) -> Status {
+    let continues_after = |revision: u64| {
+        let mut status = Status::failed_precondition("compacted");
+        status.metadata_mut().insert(OLDEST_REVISION_KEY, revision.into());
+        status.metadata_mut().insert(NEWEST_REVISION_KEY, newest.into());
+        FailureCode::FeedCompacted.attach(status)
+    };
+
     match error {
-        feed::Error::Compacted(compacted) => {
-            let mut status = Status::failed_precondition("compacted");
-            status.metadata_mut().insert(OLDEST_REVISION_KEY, compacted.oldest.into());
-            FailureCode::FeedCompacted.attach(status)
+        feed::Error::Compacted(compacted) => continues_after(compacted.oldest),
+        // A watcher that keeps a copy of the state must read it again, since the restore may have lost changes.
+        feed::Error::RestoreGap { began } => {
+            let mut status = continues_after(*began);
+            status.metadata_mut().insert(RESTORE_GAP_KEY, 1_u64.into());
+            status
         }
         feed::Error::Fault(_) => Status::unavailable("the node is stopping"),
     }

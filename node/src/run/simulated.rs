@@ -459,7 +459,7 @@ impl Node {
             receiver.push(chunk)?;
         }
         let now_ms = self.clock.wall_us() / 1_000;
-        let restore = Restore { moment_ms, now_ms, is_lossless: false };
+        let restore = Restore { moment_ms, now_ms, is_lossless: false, old_cluster: None };
         let (vote, snapshot) = receiver.finish_as_bootstrap(members, restore)?;
         group.raft().install_full_snapshot(vote, snapshot).await?;
         Ok(())

@@ -10,6 +10,10 @@ use tonic::metadata::MetadataValue;
 const CODE_KEY: &str = "rowlock-failure";
 /// Metadata key for the oldest revision that a compacted feed still has.
 pub const OLDEST_REVISION_KEY: &str = "rowlock-oldest-revision";
+/// Metadata key that is present if no change is missing before that revision, because a restore has skipped to it.
+pub const RESTORE_GAP_KEY: &str = "rowlock-restore-gap";
+/// Metadata key for the revision of a shard whose feed is compacted. It tells whether the oldest is from before a restore.
+pub const NEWEST_REVISION_KEY: &str = "rowlock-newest-revision";
 
 /// A reason for a failed call on which its caller acts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

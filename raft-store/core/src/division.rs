@@ -12,6 +12,8 @@
 //!   new shard takes all parts from one.
 //! - A consumer that begins with the next change would miss the first ones: it is registered in every shard that gets
 //!   slots from one of its shards.
+//! - Messages that are still owed would get other ids: each old feed stays whole in the shard of the same number, and
+//!   its consumers keep their positions there.
 //! - The backup's files are mixed up, so that two events could get one number: a record of a foreign slot is refused.
 //! - The shards were saved while the cluster version was being raised: all get the greatest.
 //!
@@ -31,7 +33,7 @@ use crate::codec::{
 };
 use crate::feed::consumers::{Consumer, Consumers};
 use crate::record_key::{Owner, RecordKey};
-use crate::replay::FIRST_VERSION;
+use crate::replay::{FIRST_VERSION, Rules};
 use crate::restores::LosslessRestores;
 
 /// Reason why records can't be divided.
@@ -193,8 +195,8 @@ impl Division {
 
     /// Writes the records that each shard has one of, and returns the cluster version of the new shards.
     ///
-    /// A consumer's position is the new shard's revision if it has acknowledged every change of the shard's sources, and
-    /// is lower otherwise. It has no lease.
+    /// A consumer's position is the new shard's revision only if it has acknowledged every change of the shard's
+    /// sources. It has no lease.
     ///
     /// `ConsumerRequests` is left behind. It stops copies that are still in transit, and those go to the old cluster.
     pub fn merge_shard_records<S: Shards>(
@@ -231,7 +233,12 @@ impl Division {
             shards.put_new(to, RecordKey::Shard, Some(&record.encode()))?;
             let sources: BTreeSet<ShardId> = slots.map(|slot| shard_of(slot, self.from)).collect();
             let sources: Vec<_> = sources.iter().filter_map(|shard| old.get(shard)).collect();
-            let consumers = Consumers { by_name: merge_consumers(&sources, &record), leases };
+            let mut by_name = merge_consumers(&sources, &record);
+            if Rules::of(version).backup_has_feed() {
+                resume_in_own_feed(&mut by_name, old.get(&to), revision);
+            }
+
+            let consumers = Consumers { by_name, leases };
             let is_stored = consumers != Consumers::default();
             let consumers = is_stored.then(|| ConsumersRecord::encode(&consumers));
             shards.put_new(to, RecordKey::Consumers, consumers.as_deref())?;
@@ -245,11 +252,11 @@ impl Division {
     }
 }
 
-/// Merges the consumers of old shards, each given with its revision, for the new shard `merged`.
-fn merge_consumers(
-    sources: &[&(u64, BTreeMap<String, Consumer>)],
-    merged: &ShardRecord,
-) -> BTreeMap<String, Consumer> {
+/// The revision of an old shard, and its consumers.
+type OldConsumers = (u64, BTreeMap<String, Consumer>);
+
+/// Merges the consumers of old shards for the new shard `merged`.
+fn merge_consumers(sources: &[&OldConsumers], merged: &ShardRecord) -> BTreeMap<String, Consumer> {
     let names: BTreeSet<&String> = sources.iter().flat_map(|(_, all)| all.keys()).collect();
     let merge = |name: &String| {
         let mut consumer =
@@ -263,4 +270,26 @@ fn merge_consumers(
         (name.clone(), consumer)
     };
     names.into_iter().map(merge).collect()
+}
+
+/// Adapts merged consumers to a new shard at `revision` that has the feed of `own`, the old shard of the same number.
+fn resume_in_own_feed(
+    merged: &mut BTreeMap<String, Consumer>,
+    own: Option<&OldConsumers>,
+    revision: u64,
+) {
+    for (name, consumer) in merged {
+        // A position of another shard means nothing in this feed. The first skipped revision is after all its changes,
+        // and yet tells a lossless restore that the consumer is behind somewhere, so it still learns of the restore.
+        if consumer.position < revision {
+            consumer.position = revision.saturating_add(1);
+        }
+
+        let Some((ended, all)) = own else { continue };
+        let Some(before) = all.get(name) else { continue };
+        consumer.moved_ms = before.moved_ms;
+        if before.position < *ended {
+            consumer.position = before.position;
+        }
+    }
 }

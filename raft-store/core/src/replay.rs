@@ -477,6 +477,23 @@ impl Rules {
         self.0 >= ClusterVersion::V5
     }
 
+    /// An event keeps the old and new values of its latest edits.
+    ///
+    /// Earlier versions kept none, so a replay under this rule would add a record that other replicas lack.
+    #[inline]
+    pub(crate) fn keeps_settings_history(self) -> bool {
+        self.0 >= ClusterVersion::V5
+    }
+
+    /// A backup has the changes that named consumers have yet to acknowledge, and a division leaves them in the shard of
+    /// the same number.
+    ///
+    /// Programs of earlier versions can't read a feed with a gap, so their consumers find none of those changes.
+    #[inline]
+    pub(crate) fn backup_has_feed(self) -> bool {
+        self.0 >= ClusterVersion::V5
+    }
+
     /// No ticket admits while chargebacks have taken its booking's whole price.
     ///
     /// Earlier versions admitted it unless a chargeback had voided it, so a replay under this rule would refuse

@@ -21,7 +21,7 @@
 //!         ffffffff 2                                      checksummed list of the node's starts
 //!         ffffffff 3  node:8                              checksummed mark of another node's store
 //! state   group:4  generation:4  record key               record (codec: State::encode_record)
-//! feed    group:4  generation:4  last revision:8          checksummed changes (codec::encode_row)
+//! feed    group:4  generation:4  last revision:8          checksummed changes (codec::encode_row), or a restore's gap
 //! ```
 //!
 //! A *checksummed* value is `crc:4 version:1 body`, with a CRC-32 over version and body (checksum.rs). Numbers in keys
@@ -170,6 +170,12 @@ pub fn generation(group: ShardId, generation: Generation) -> [u8; 8] {
     key[..4].copy_from_slice(&group.0.to_be_bytes());
     key[4..].copy_from_slice(&generation.0.to_be_bytes());
     key
+}
+
+/// Rows of `feed` that end after `revision`.
+pub fn feed_after(group: ShardId, of: Generation, revision: u64) -> KeyRange {
+    let from = feed(group, of, revision.saturating_add(1)).to_vec();
+    KeyRange { from, to: KeyRange::prefix(&generation(group, of)).to }
 }
 
 /// Rows of `state` or `feed` of every generation before `generation`.

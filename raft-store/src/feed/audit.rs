@@ -12,7 +12,7 @@
 //! before it, not on when they were flushed. Heads are rows of the state, in the same batch, so a snapshot contains
 //! them and a restart continues from them.
 //!
-//! A restore keeps a copy of each head, since the changes before it are in no feed of the new cluster. The copies are
+//! A restore keeps a copy of each head, since the new cluster lacks most changes before it. The copies are
 //! chain rows under slot numbers that no event has. No rule reads them, so a restore can write them under any version.
 //!
 //! After a division, an event's earlier changes are in the feeds of other shards than its own. So every new shard gets
@@ -46,12 +46,14 @@ const HEADS_MAX: usize = 4_096;
 const AT_RESTORE: u16 = 0x8000;
 /// Slot of the rows that list the restores. Row n has the last revision of the backup that the nth restore began with.
 const RESTORES: u16 = u16::MAX;
+/// Slot of the rows whose heads begin with the id of the cluster that the nth restore continues.
+const CLUSTERS: u16 = u16::MAX - 1;
 
 /// Added to the number of an old shard in the key of its part in a restore: see [`OldShard`].
 const OLD_SHARDS: u16 = 0xc000;
 
 const _: () = assert!(SLOTS <= AT_RESTORE && AT_RESTORE + SLOTS <= OLD_SHARDS);
-const _: () = assert!(OLD_SHARDS + SLOTS < RESTORES);
+const _: () = assert!(OLD_SHARDS + SLOTS < CLUSTERS);
 
 /// Head of an event's audit chain, as of a revision of its shard.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -70,6 +72,8 @@ pub struct Restores {
     pub backup_revisions: Vec<u64>,
     /// For each restore, the last revision of the shard that had the event's slot before.
     pub origin_revisions: Vec<u64>,
+    /// For every restore, the id of the cluster that was backed up, if it is known.
+    pub backup_clusters: Vec<Option<[u8; 16]>>,
     /// Empty if the event was created since.
     pub chain: ChainRecord,
 }
@@ -153,6 +157,9 @@ pub(crate) fn read_restores(
     let read = |no| read_head(disk, group, generation, no);
     let mut restores = Restores { chain: read((slot + AT_RESTORE, no))?, ..Restores::default() };
     for number in 1..=restore_number(revision) {
+        let ChainRecord { head, changes, .. } = read((CLUSTERS, number))?;
+        restores.backup_clusters.push(head.first_chunk().copied().filter(|_| changes > 0));
+
         let old = |shard| read(OldShard::key(shard, number)).map(OldShard::of);
         if let Some(first) = old(ShardId(0))? {
             if let Some(old) = old(shard_of(slot, first.shards))? {
@@ -194,6 +201,11 @@ pub(crate) fn division_rows<S: Shards>(
     };
     let (mut rows, earlier) = (Vec::new(), restore_number(backup_revision));
     for number in 1..=earlier {
+        let cluster = read(ShardId(0), (CLUSTERS, number))?;
+        if cluster.changes > 0 {
+            rows.push((RecordKey::Chain((CLUSTERS, number)), cluster.encode()));
+        }
+
         // Shards are never merged, so no earlier cluster had more of them.
         for shard in (0..shards).map(ShardId) {
             let key = OldShard::key(shard, number);
@@ -234,6 +246,15 @@ pub(crate) fn record_restore(
     let number = restore_number(revision).saturating_add(1);
     batch.put(Space::State, &row((RESTORES, number)), &restore.encode());
     Ok(())
+}
+
+/// Returns the row that names the `cluster` of a backup whose last revision is `revision`. Messages to brokers carry it.
+pub(crate) fn cluster_row(cluster: [u8; 16], revision: u64) -> (RecordKey, Vec<u8>) {
+    let mut head = [0; 32];
+    head[..16].copy_from_slice(&cluster);
+
+    let number = restore_number(revision).saturating_add(1);
+    (RecordKey::Chain((CLUSTERS, number)), ChainRecord { head, changes: 1, revision }.encode())
 }
 
 fn restore_number(revision: u64) -> u32 {

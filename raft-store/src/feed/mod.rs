@@ -8,7 +8,8 @@
 //! ```
 //!
 //! Invariants:
-//! - Revisions are dense, so a gap is seen at once.
+//! - Revisions are dense, so a missing change is seen at once. Only a restore skips revisions, and a row without
+//!   changes stands for them. No read goes beyond that row: the reader gets [`Error::RestoreGap`].
 //! - Every change that is not on disk yet is in the tail: `base <= flushed`.
 //! - The feed is this replica's own. An installed snapshot brings only the changes that named consumers need, and the
 //!   floor moves to the first of them, or else to its revision.
@@ -22,6 +23,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use rowlock_core::codec;
 use rowlock_core::fault_injection::{Bug, is_injected};
+use rowlock_proto::backup::changes_between;
 use rowlock_proto::shard::ShardId;
 use rowlock_types::Change;
 
@@ -37,6 +39,8 @@ mod run;
 /// Rows of version 1 do not record the command that caused each change.
 const VERSION_1: u8 = 1;
 const VERSION: u8 = 2;
+/// Marks the row of the revisions that a restore skipped.
+const VERSION_GAP: u8 = 3;
 /// Limits of the number of flushed changes that stay in memory. Between them, [`TAIL_AGE_MAX_MS`] decides.
 const TAIL_CHANGES_MIN: u64 = 1_024;
 const TAIL_CHANGES_MAX: u64 = 16_384;
@@ -88,6 +92,9 @@ pub struct Usage {
 pub enum Error {
     #[error(transparent)]
     Compacted(#[from] Compacted),
+    /// The reader has all changes from before a restore, and the feed goes on after the revision `began`.
+    #[error("the shard was restored: its feed continues after revision {began}")]
+    RestoreGap { began: u64 },
     #[error(transparent)]
     Fault(#[from] Fault),
 }
@@ -100,6 +107,17 @@ pub(crate) enum Corruption {
     Codec(#[from] codec::Error),
     #[error("feed row has a key of the wrong length")]
     Key,
+    #[error("the feed row of a restore has the wrong length")]
+    Gap,
+}
+
+/// The content of a row on disk.
+enum Row {
+    Changes(Vec<Change>),
+    /// A restore has skipped the revisions after `ended`, up to the one in the row's key.
+    Gap {
+        ended: u64,
+    },
 }
 
 /// The newest changes.
@@ -244,6 +262,65 @@ impl Rows {
         self.rows.back().map_or(self.floor, |&(last, _)| last)
     }
 
+    /// Adds the row for a restore, after which the feed goes on at the revision `began`.
+    pub(crate) fn put_gap(
+        &mut self,
+        group: ShardId,
+        generation: Generation,
+        began: u64,
+        batch: &mut Batch,
+    ) {
+        let ended = self.newest().to_be_bytes();
+        let mut row = Vec::new();
+        checksum::wrap(VERSION_GAP, &mut row, |out| out.extend_from_slice(&ended));
+
+        batch.put(Space::Feed, &keys::feed(group, generation, began), &row);
+        self.push(began, row.len() as u64);
+    }
+
+    /// Makes a feed that is still being received begin after `floor`. Its rows stay as far as they continue from there.
+    pub(crate) fn move_floor(
+        &mut self,
+        group: ShardId,
+        generation: Generation,
+        floor: u64,
+        batch: &mut Batch,
+    ) {
+        let deleted_until = if floor < self.floor { u64::MAX } else { floor };
+        while let Some((last, bytes)) = self.rows.pop_front_if(|row| row.0 <= deleted_until) {
+            batch.delete(Space::Feed, &keys::feed(group, generation, last));
+            self.bytes -= bytes;
+        }
+        self.floor = floor;
+    }
+
+    /// Returns the revision after which all changes are from `time_ms` or later. It goes back neither beyond the floor
+    /// nor beyond a restore, and is `None` if the newest change is older.
+    pub(crate) fn revision_before(
+        &self,
+        disk: &Disk,
+        group: ShardId,
+        generation: Generation,
+        time_ms: u64,
+    ) -> Result<Option<u64>, Fault> {
+        let mut found = None;
+        for &(last, _) in self.rows.iter().rev() {
+            let stored = disk.get(Space::Feed, &keys::feed(group, generation, last))?;
+            let row = decode_stored_row(&stored.unwrap_or_default());
+            let row = row.map_err(|error| disk.raise_damage("read a feed", error))?;
+            let Row::Changes(changes) = row else { break };
+
+            let older = changes.partition_point(|change| change.time_ms < time_ms);
+            if let Some(first) = changes.get(older) {
+                found = Some(self.floor.max(first.revision - 1));
+            }
+            if older > 0 {
+                break;
+            }
+        }
+        Ok(found)
+    }
+
     /// Adds the rows of `runs` to the batch, and deletes those that retention no longer covers and no consumer needs,
     /// given the consumers' `positions`. Past a limit, rows are deleted even if a consumer needs them, which leaves it
     /// behind.
@@ -297,7 +374,7 @@ impl Rows {
         let mut covered_after = before.map_or(self.floor, |(last, _)| *last);
         while let Some(&(last, bytes)) = self.rows.get(self.pinned_rows) {
             let over = self.bytes - self.pinned_bytes > self.retention.bytes_max
-                || newest - covered_after > self.retention.changes_max;
+                || changes_between(covered_after, newest) > self.retention.changes_max;
             if !over || last == newest {
                 break;
             }
@@ -327,11 +404,15 @@ pub(crate) fn from_tail(
     if revision < floor { Err(Compacted { oldest: floor }) } else { Ok(None) }
 }
 
-fn decode_stored_row(stored: &[u8]) -> Result<Vec<Change>, Corruption> {
+fn decode_stored_row(stored: &[u8]) -> Result<Row, Corruption> {
     match checksum::verify(VERSION, stored) {
-        Ok(body) => Ok(codec::decode_row(body)?),
+        Ok(body) => Ok(Row::Changes(codec::decode_row(body)?)),
         Err(checksum::Error::Version(VERSION_1)) => {
-            Ok(codec::decode_changes(checksum::verify(VERSION_1, stored)?)?)
+            Ok(Row::Changes(codec::decode_changes(checksum::verify(VERSION_1, stored)?)?))
+        }
+        Err(checksum::Error::Version(VERSION_GAP)) => {
+            let ended = checksum::verify(VERSION_GAP, stored)?.try_into();
+            Ok(Row::Gap { ended: u64::from_be_bytes(ended.map_err(|_| Corruption::Gap)?) })
         }
         Err(error) => Err(error.into()),
     }
@@ -345,16 +426,18 @@ pub(crate) fn from_disk(
     revision: u64,
     max: usize,
 ) -> Result<Vec<Change>, Error> {
-    let range = KeyRange {
-        from: keys::feed(group, generation, revision.saturating_add(1)).to_vec(),
-        to: KeyRange::prefix(&keys::generation(group, generation)).to,
-    };
+    let range = keys::feed_after(group, generation, revision);
     let mut found: Vec<Change> = Vec::new();
-    let mut corruption = None;
-    disk.scan(Space::Feed, &range, &mut |_, stored| {
-        let row = decode_stored_row(stored);
-        match row {
-            Ok(row) => found.extend(row.into_iter().filter(|change| change.revision > revision)),
+    let (mut gap, mut corruption) = (None, None);
+    disk.scan(Space::Feed, &range, &mut |key, stored| {
+        match decode_stored_row(stored) {
+            Ok(Row::Changes(row)) => {
+                found.extend(row.into_iter().filter(|change| change.revision > revision));
+            }
+            Ok(Row::Gap { ended }) => {
+                gap = keys::feed_revision(key).map(|began| (ended, began));
+                return ControlFlow::Break(());
+            }
             Err(error) => {
                 corruption = Some(error);
                 return ControlFlow::Break(());
@@ -366,12 +449,15 @@ pub(crate) fn from_disk(
         return Err(disk.raise_damage("read a feed", corruption).into());
     }
     found.truncate(max);
-    match found.first() {
-        // Rows were deleted between reading the floor and the scan.
-        Some(first) if first.revision != revision + 1 => {
+
+    // Rows may have been deleted between reading the floor and the scan.
+    match (found.first(), gap) {
+        (Some(first), _) if first.revision != revision + 1 => {
             Err(Compacted { oldest: first.revision - 1 }.into())
         }
-        Some(_) | None => Ok(found),
+        (None, Some((ended, _))) if revision < ended => Err(Compacted { oldest: ended }.into()),
+        (None, Some((_, began))) => Err(Error::RestoreGap { began }),
+        (Some(_), _) | (None, None) => Ok(found),
     }
 }
 

@@ -7,8 +7,9 @@
 //! Invariants:
 //! - A saved state comes from one view, so it reflects one log index.
 //! - Indexes continue from the backup's, since bookings are compared with policies by index.
-//! - Revisions continue far above the backup's: see [`REVISIONS_SKIPPED`]. The old feed is missing, so consumers read
-//!   the whole state again.
+//! - Revisions continue far above the backup's: see [`REVISIONS_SKIPPED`].
+//! - The changes that named consumers have yet to acknowledge keep their revisions and their shard's number, from which
+//!   the ids of messages are made. The new feed has them before a gap. See `has_feed` for older versions.
 //! - A restore cancels no event by itself: see [`extend_grace_periods`].
 //! - A restore that lost nothing leaves payments, cancellations and receipt numbers alone, and consumers that had read
 //!   everything go on with the first new change.
@@ -32,7 +33,7 @@ use super::{
 };
 use crate::engine::Batch;
 use crate::engine::keys::{Generation, KeyRange, Space};
-use crate::feed::audit;
+use crate::feed::{self, audit};
 use crate::raft::types::{
     LeaderId, LogId, Membership, ReplicaLocation, SnapshotMeta, StoredMembership, Vote,
 };
@@ -41,6 +42,14 @@ use crate::state::group::Group;
 
 /// Placeholder leader of a restored group. No replica has this id, so the first elected leader has a later term.
 const RESTORE_LEADER: LeaderId = LeaderId { term: 1, node_id: 0 };
+/// Allowance for the time between a change and the acknowledgement of a consumer that keeps up.
+const CONSUMER_LAG_MS: u64 = 10_000;
+
+/// Returns true if backups of this version have a feed. Programs of earlier versions refuse such a backup, and can't read
+/// a feed with a gap, which they would find after a rollback.
+pub(super) fn has_feed(version: ClusterVersion) -> bool {
+    version >= ClusterVersion::V5
+}
 
 /// Returns true if a replica with this vote and log was never initialised. That includes one that stopped in the middle
 /// of a restore.
@@ -67,6 +76,8 @@ pub struct Restore {
     pub now_ms: u64,
     /// The old cluster has stopped for good, and the state has all its changes.
     pub is_lossless: bool,
+    /// Id of the old cluster, if it is known.
+    pub old_cluster: Option<[u8; 16]>,
 }
 
 fn row_key(group: &Group, generation: Generation, key: RecordKey) -> Vec<u8> {
@@ -89,7 +100,12 @@ pub(crate) fn save(group: &Group) -> Result<(BackupPoint, SnapshotReader), Error
     };
     let (term, revision) = (last.leader_id.term, built.applied.revision);
     let point = BackupPoint { term, index: last.index, revision, clock_ms };
-    Ok((point, SnapshotReader::new(built, None)?))
+
+    let version = built.record(RecordKey::Version)?;
+    let version = version.map(|record| VersionRecord::decode(&record)).transpose()?;
+    let has_feed = has_feed(version.unwrap_or_default());
+    let feed_floor = has_feed.then(|| built.feed_floor_to_save()).transpose()?;
+    Ok((point, SnapshotReader::new(built, feed_floor)?))
 }
 
 impl SnapshotReceiver {
@@ -103,8 +119,8 @@ impl SnapshotReceiver {
         let (saved, SnapshotData::Received(mut received)) = self.finish()? else {
             return Err(Error::NotBuilt);
         };
-        if received.feed.is_some() {
-            return Err(Error::Chunk("has feed rows, which a backup never has"));
+        if received.feed.is_some() && !has_feed(version) {
+            return Err(Error::Chunk("has feed rows, which no backup of its cluster version has"));
         }
         let index = saved.last_log_id.ok_or(Error::Uninitialized)?.index;
         let mut batch = Batch::default();
@@ -178,6 +194,7 @@ fn adapt_to_new_cluster(
         Some(record) => ConsumersRecord::decode(&record)?,
         None => Consumers::default(),
     };
+
     if restore.is_lossless {
         let up_to_date = consumers.by_name.values_mut().filter(|it| it.position == ended);
         up_to_date.for_each(|consumer| consumer.position = record.revision);
@@ -185,8 +202,10 @@ fn adapt_to_new_cluster(
             record_lossless(received, ended, &mut batch)?;
         }
     } else {
-        // This consumer tells API servers to compare the payments since the moment with the provider's.
         let moment_ms = if restore.moment_ms == 0 { record.clock_ms } else { restore.moment_ms };
+        rewind_consumers(received, moment_ms, &mut consumers)?;
+
+        // This consumer tells API servers to compare the payments since the moment with the provider's.
         let consumer =
             Consumer { position: record.revision, moved_ms: record.clock_ms, lease: None };
         consumers.by_name.insert(format!("{RESTORE_CONSUMER}{moment_ms}"), consumer);
@@ -195,9 +214,46 @@ fn adapt_to_new_cluster(
     if consumers != Consumers::default() {
         batch.put(Space::State, &row, &ConsumersRecord::encode(&consumers));
     }
+
+    if has_feed(version) {
+        continue_feed(received, ended, restore, &mut batch);
+    }
+
     // The new cluster has nodes of its own.
     batch.delete(Space::State, &row_key(&received.group, received.generation, RecordKey::Cluster));
     Ok(received.group.disk.write("write a snapshot's rows", &batch)?)
+}
+
+/// Links the feed of a backup that `ended` at this revision to the new cluster's. That is needed even if nothing is owed:
+/// a consumer below the floor would not pin the new changes, nor bring them into the next backup.
+fn continue_feed(received: &mut Received, ended: u64, restore: Restore, batch: &mut Batch) {
+    let Received { group, generation, revision, feed, .. } = received;
+    let feed = feed.get_or_insert_with(|| feed::Rows::at(group.retention, ended));
+    feed.put_gap(group.id, *generation, *revision, batch);
+
+    if let Some(cluster) = restore.old_cluster {
+        let (key, row) = audit::cluster_row(cluster, ended);
+        batch.put(Space::State, &row_key(group, *generation, key), &row);
+    }
+}
+
+/// Takes back the acknowledgements that came after the restored moment. A consumer acknowledges a message that it can't
+/// deliver once it has stored that fact, often in another shard, and the state of that shard may end at the moment.
+fn rewind_consumers(
+    received: &Received,
+    moment_ms: u64,
+    consumers: &mut Consumers,
+) -> Result<(), Error> {
+    let Received { group, generation, feed: Some(feed), .. } = received else { return Ok(()) };
+    let since_ms = moment_ms.saturating_sub(CONSUMER_LAG_MS);
+    let Some(revision) = feed.revision_before(&group.disk, group.id, *generation, since_ms)? else {
+        return Ok(());
+    };
+
+    for consumer in consumers.by_name.values_mut().filter(|it| it.moved_ms > moment_ms) {
+        consumer.position = consumer.position.min(revision);
+    }
+    Ok(())
 }
 
 /// Gives each pending cancellation the longest grace period from now. It may have been taken back after the backup, and

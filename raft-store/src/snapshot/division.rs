@@ -8,14 +8,19 @@
 //! `rowlock_core::division` decides where a record goes. This module finds the rows of a round, and adds those that
 //! carry the audit chains across.
 //!
+//! Feeds are not divided. The id of a message names its change's shard and revision, as do the positions of consumers
+//! and of lagging webhooks. So the owed changes of an old shard stay together in the new shard of the same number, whose
+//! consumers find each booking by its id.
+//!
 //! Invariants:
 //! - After any round, the streams so far give each new shard a whole state.
 //! - A later round costs time for the rows that changed, and for no others. Their keys are kept on disk, in the same
 //!   batch as the change, so memory does not grow with them.
 //! - Every new shard has the greatest log index of the old ones, since bookings are compared with policies by index.
 
+use std::collections::BTreeMap;
 use std::io;
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, RangeInclusive};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -25,11 +30,12 @@ use rowlock_core::division::{Division, Shards, shard_of};
 use rowlock_proto::shard::ShardId;
 use rowlock_proto::version::ClusterVersion;
 
+use super::backup::has_feed;
 use super::{
-    BackupPoint, BuiltSnapshot, CHUNK_BYTES_MAX, END, Error, HEAD, ROWS, chunk, put_len,
+    BackupPoint, BuiltSnapshot, CHUNK_BYTES_MAX, END, Error, FEED, HEAD, ROWS, chunk, put_row,
     state_prefix,
 };
-use crate::engine::keys::{KeyRange, STORE, Space};
+use crate::engine::keys::{self, KeyRange, STORE, Space};
 use crate::engine::{self, Batch, Engine, Op, View, Visit};
 use crate::feed::audit;
 use crate::raft::raft_bytes;
@@ -123,13 +129,16 @@ pub struct Divider {
     recorder: Arc<Recorder>,
     division: Division,
     shards: u32,
+    /// For each old shard, the floor and the last revision of the feed that the rounds so far have written.
+    feeds: BTreeMap<ShardId, RangeInclusive<u64>>,
 }
 
 impl Divider {
     /// Prepares to divide `from` shards among `to`. Open the store of the old shards on [`Self::engine`].
     pub fn new(engine: Arc<dyn Engine>, from: u32, to: u32) -> Result<Self, Error> {
         let recorder = Arc::new(Recorder { inner: engine, is_recording: AtomicBool::new(false) });
-        Ok(Self { recorder, division: Division::new(from, to)?, shards: to })
+        let division = Division::new(from, to)?;
+        Ok(Self { recorder, division, shards: to, feeds: BTreeMap::new() })
     }
 
     pub fn engine(&self) -> Arc<dyn Engine> {
@@ -139,15 +148,16 @@ impl Divider {
     /// Writes the rows that changed since the last round, or all in the first. `old` has the old shards in order, and
     /// nothing may be applied to them meanwhile. After an error the divider is of no further use.
     pub fn round(&mut self, old: &[StateHandle], sink: &mut Sink<'_>) -> Result<Round, Error> {
-        let (mut points, mut applied) = (Vec::new(), Vec::new());
+        let (mut points, mut saved) = (Vec::new(), Vec::new());
         for state in old {
             let (point, reader) = state.save()?;
-            let BuiltSnapshot { group, applied: saved, .. } = reader.built;
             points.push(point);
-            applied.push((state_prefix(group, saved.generation), saved));
+            saved.push(reader.built);
         }
+
         let revision = points.iter().map(|point| point.revision).max().unwrap_or(0);
-        let latest = applied.iter().map(|(_, it)| it).max_by_key(|it| it.log_id.map(|id| id.index));
+        let latest =
+            saved.iter().map(|it| &it.applied).max_by_key(|it| it.log_id.map(|id| id.index));
         let meta = latest.ok_or(Error::Uninitialized)?.meta();
         let head = chunk(HEAD, |out| {
             out.extend_from_slice(&revision.to_be_bytes());
@@ -155,16 +165,19 @@ impl Divider {
         });
         let new = || (0..self.shards).map(ShardId);
         new().try_for_each(|shard| sink(shard, &head)).map_err(Error::Sink)?;
+
         let engine = &*self.recorder.inner;
+        let prefixes: Vec<_> =
+            saved.iter().map(|it| state_prefix(it.group, it.applied.generation)).collect();
         let mut streams = Streams {
             engine,
-            prefixes: applied.iter().map(|(prefix, _)| *prefix).collect(),
+            prefixes: &prefixes,
             new: new().map(|_| Stream::default()).collect(),
             chunk_bytes: (BUFFERS_BYTES_MAX / self.shards as usize).min(CHUNK_BYTES_MAX),
             sink,
         };
         let is_first = !self.recorder.is_recording.swap(true, Ordering::Relaxed);
-        for (shard, (prefix, _)) in (0..).map(ShardId).zip(&applied) {
+        for (shard, prefix) in (0..).map(ShardId).zip(&prefixes) {
             for_each_row(engine, prefix, is_first, &mut |key, value| {
                 self.division.move_record(&mut streams, shard, key, value)?;
                 match audit::copy_at_restore(key) {
@@ -173,11 +186,22 @@ impl Divider {
                 }
             })?;
         }
+
         let version = self.division.merge_shard_records(&mut streams)?;
         let ends: Vec<u64> = points.iter().map(|point| point.revision).collect();
         for (key, value) in audit::division_rows(&mut streams, &ends)? {
             new().try_for_each(|shard| streams.put_new(shard, key, Some(&value)))?;
         }
+
+        if has_feed(version) {
+            for (shard, built) in (0..).map(ShardId).zip(&mut saved) {
+                let floor = built.feed_floor_to_save()?;
+                let before = self.feeds.insert(shard, floor..=built.applied.revision);
+                let after = before.filter(|it| it.contains(&floor)).map_or(floor, |it| *it.end());
+                streams.put_feed(shard, built, floor, after)?;
+            }
+        }
+
         let rows = streams.finish()?;
         let mut batch = Batch::default();
         batch.delete_range(CHANGED, &KeyRange::prefix(&changed_key(&[])));
@@ -236,7 +260,7 @@ impl Stream {
 struct Streams<'a, 'b> {
     engine: &'a dyn Engine,
     /// Prefix of each old shard's rows.
-    prefixes: Vec<[u8; 8]>,
+    prefixes: &'a [[u8; 8]],
     new: Vec<Stream>,
     chunk_bytes: usize,
     sink: &'a mut Sink<'b>,
@@ -259,10 +283,7 @@ impl Shards for Streams<'_, '_> {
         // No record is empty, since each begins with a version byte.
         let (key, value) = (key.to_bytes(), value.unwrap_or_default());
         let stream = &mut self.new[shard.0 as usize];
-        put_len(&key, &mut stream.body);
-        put_len(value, &mut stream.body);
-        stream.body.extend_from_slice(&key);
-        stream.body.extend_from_slice(value);
+        put_row(&key, value, &mut stream.body);
         stream.rows += 1;
         if stream.body.len() >= self.chunk_bytes {
             stream.flush(shard, self.sink)?;
@@ -272,6 +293,34 @@ impl Shards for Streams<'_, '_> {
 }
 
 impl Streams<'_, '_> {
+    /// Writes the feed rows of an old shard that follow the revision `after`. There is a chunk even without any, since
+    /// it tells the new shard the `floor`.
+    fn put_feed(
+        &mut self,
+        shard: ShardId,
+        old: &mut BuiltSnapshot,
+        floor: u64,
+        after: u64,
+    ) -> Result<(), Error> {
+        let stream = &mut self.new[shard.0 as usize];
+        let prefix = state_prefix(old.group, old.applied.generation);
+        let mut rest = keys::feed_after(old.group, old.applied.generation, after);
+        loop {
+            let page = old.view.rows(Space::Feed, &rest, CHUNK_BYTES_MAX)?;
+            let mut body = floor.to_be_bytes().to_vec();
+            for (key, value) in &page.rows {
+                put_row(&key[prefix.len()..], value, &mut body);
+            }
+
+            stream.rows += page.rows.len() as u64;
+            stream.crc.update(&body);
+            (self.sink)(shard, &chunk(FEED, |out| out.append(&mut body))).map_err(Error::Sink)?;
+
+            let Some(next) = page.next else { return Ok(()) };
+            rest.from = next;
+        }
+    }
+
     /// Ends every stream, and returns the number of rows in all.
     fn finish(self) -> Result<u64, Error> {
         let Self { new, sink, .. } = self;

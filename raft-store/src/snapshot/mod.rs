@@ -7,14 +7,14 @@
 //! chunk    checksummed: crc:4 version:1 kind:1 body
 //!   0 head   revision:8, snapshot meta (raft_bytes)          exactly one, first
 //!   1 rows   (key length:4, value length:4, key, value)*     at most 1 MiB and one row
-//!   3 feed   floor:8, then as rows                           likewise; only between replicas
+//!   3 feed   floor:8, then as rows                           likewise; in backups from cluster version 5
 //!   2 end    rows:8, crc:4 over the bodies of kinds 1 and 3  exactly one, last
 //! ```
 //!
 //! Invariants:
 //! - A snapshot's rows and its meta come from one view, so they reflect the same log index.
-//! - A replica also gets the changes that named consumers have yet to acknowledge. Otherwise replacing all replicas in
-//!   turn would lose them.
+//! - A replica or a backup also gets the changes that named consumers have yet to acknowledge. Otherwise a restore, or
+//!   replacing all replicas in turn, would lose their messages.
 //! - Memory is bounded by a chunk on either side.
 //! - The receiver indexes the rows as they arrive (`index.rs`), so installing reads no user.
 //! - Install is atomic: one synced batch switches generation, applied record and the log's start. A crash before it
@@ -150,14 +150,23 @@ impl BuiltSnapshot {
         Ok(self.view.get(Space::State, &[&prefix[..], &key.to_bytes()[..]].concat())?)
     }
 
+    fn consumer_positions(&mut self) -> Result<Vec<u64>, Error> {
+        let Some(record) = self.record(RecordKey::Consumers)? else { return Ok(Vec::new()) };
+        let consumers = ConsumersRecord::decode(&record)?.by_name;
+        Ok(consumers.into_values().map(|consumer| consumer.position).collect())
+    }
+
     /// Returns the position of the slowest consumer for which the feed is still kept.
     fn feed_floor_to_send(&mut self) -> Result<Option<u64>, Error> {
-        let Some(record) = self.record(RecordKey::Consumers)? else { return Ok(None) };
-        let positions = ConsumersRecord::decode(&record)?
-            .by_name
-            .into_values()
-            .map(|consumer| consumer.position);
+        let positions = self.consumer_positions()?.into_iter();
         Ok(positions.filter(|&position| position >= self.applied.feed_floor).min())
+    }
+
+    /// Returns the revision after which a backup has the feed. A consumer that has missed changes is still owed the rest,
+    /// and no other replica will have them.
+    fn feed_floor_to_save(&mut self) -> Result<u64, Error> {
+        let slowest = self.consumer_positions()?.into_iter().min();
+        Ok(slowest.unwrap_or(self.applied.revision).max(self.applied.feed_floor))
     }
 }
 
@@ -227,7 +236,7 @@ impl SnapshotBuilder {
     }
 
     fn build(&self) -> Result<Snapshot, Error> {
-        if let Some(halted) = self.group.read().halted.clone() {
+        if let Some(halted) = self.group.read().lasting_halt() {
             // A halted group's state on disk is valid, but its log must not be purged before the repair.
             return Err(Error::Applied(Box::new(halted)));
         }
@@ -285,6 +294,13 @@ fn put_len(part: &[u8], out: &mut Vec<u8>) {
     out.extend_from_slice(&len.to_be_bytes());
 }
 
+fn put_row(key: &[u8], value: &[u8], out: &mut Vec<u8>) {
+    put_len(key, out);
+    put_len(value, out);
+    out.extend_from_slice(key);
+    out.extend_from_slice(value);
+}
+
 impl SnapshotReader {
     fn new(built: BuiltSnapshot, feed_floor: Option<u64>) -> Result<Self, Error> {
         if built.diverged {
@@ -326,8 +342,7 @@ impl SnapshotReader {
                 (None, Some(floor)) => {
                     let group = self.built.group;
                     let generation = self.built.applied.generation;
-                    self.rest.from =
-                        keys::feed(group, generation, floor.saturating_add(1)).to_vec();
+                    self.rest = keys::feed_after(group, generation, floor);
                     self.phase = Phase::Feed(floor);
                     self.next_chunk()
                 }
@@ -365,11 +380,7 @@ impl SnapshotReader {
             out.extend_from_slice(head);
             for (key, value) in &found.rows {
                 // Keys travel without their prefix, since the receiver stores them under a generation of its own.
-                let key = &key[self.prefix_len..];
-                put_len(key, out);
-                put_len(value, out);
-                out.extend_from_slice(key);
-                out.extend_from_slice(value);
+                put_row(&key[self.prefix_len..], value, out);
             }
             self.crc.update(&out[start..]);
         })))

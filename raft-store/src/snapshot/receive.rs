@@ -179,21 +179,25 @@ impl SnapshotReceiver {
         self.crc.update(body);
         let (floor, mut body) = split(body)?;
         let Received { group, generation, feed, .. } = &mut self.rows;
-        let feed =
-            feed.get_or_insert_with(|| feed::Rows::at(group.retention, u64::from_be_bytes(floor)));
+        let floor = u64::from_be_bytes(floor);
+        let feed = feed.get_or_insert_with(|| feed::Rows::at(group.retention, floor));
 
         let mut batch = Batch::default();
+        if self.amends {
+            feed.move_floor(group.id, *generation, floor, &mut batch);
+        }
         while !body.is_empty() {
             let (key, value) = take_row(&mut body)?;
-            let last = key
-                .try_into()
-                .ok()
-                .map(u64::from_be_bytes)
-                .filter(|&revision| revision > feed.newest());
-            let last = last.ok_or(Error::Chunk("has a feed row that is out of order"))?;
-            batch.put(Space::Feed, &keys::feed(group.id, *generation, last), value);
-            feed.push(last, value.len() as u64);
             self.count += 1;
+            match key.try_into().map(u64::from_be_bytes) {
+                Ok(last) if last > feed.newest() => {
+                    batch.put(Space::Feed, &keys::feed(group.id, *generation, last), value);
+                    feed.push(last, value.len() as u64);
+                }
+                // A round that broke off is sent again from its beginning.
+                Ok(_) if self.amends => {}
+                Ok(_) | Err(_) => return Err(Error::Chunk("has a feed row that is out of order")),
+            }
         }
 
         group.disk.write("write a snapshot's rows", &batch)?;
@@ -227,8 +231,10 @@ impl SnapshotReceiver {
             return Err(Error::Chunk("has a row count or checksum that does not match the rows"));
         }
 
-        let revision = self.head.as_ref().map(|&(revision, _)| revision);
-        if self.rows.feed.as_ref().is_some_and(|feed| Some(feed.newest()) != revision) {
+        // A divided shard has the greatest revision of all old ones, and the feed of only one.
+        let revision = self.head.as_ref().map_or(0, |&(revision, _)| revision);
+        let newest = self.rows.feed.as_ref().map_or(revision, feed::Rows::newest);
+        if newest > revision || (newest < revision && !self.is_divided) {
             return Err(Error::Chunk("ends a feed that does not reach the state's revision"));
         }
 

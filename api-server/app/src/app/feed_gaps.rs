@@ -1,16 +1,14 @@
 //! Moves a consumer past changes that the feed lacks, and tells the operator what it has missed.
 //!
-//! A backup has each consumer's position, but not the feed. So every consumer meets a gap after a restore, and has
-//! missed changes only if it was behind. Their messages can't be made up for: the state does not say which were sent.
+//! That happens to a consumer that is too far behind, and after the restore of a backup from before cluster version 5.
+//! The messages can't be made up for: the state does not say which were sent.
 
 use api_base::time;
 use rowlock_client::Error;
 use rowlock_client::types::ShardId;
-use rowlock_proto::backup::{REVISIONS_SKIPPED, restores};
+use rowlock_proto::backup::changes_between;
 
 use super::App;
-
-const MANUAL: &str = "docs/operate/backups.md#unsent-emails-and-webhooks";
 
 /// Returns the revision after which `consumer` goes on. If it skips changes, they are counted, and logged as a loss of
 /// `messages`.
@@ -28,25 +26,18 @@ pub(crate) async fn skip(
         return Ok(resumes_after);
     };
 
-    // The revisions that a restore leaves out name no changes.
-    let changes = resumes_after.saturating_sub(stored.position) % REVISIONS_SKIPPED;
+    let changes = changes_between(stored.position, resumes_after);
     if changes == 0 {
         return Ok(resumes_after);
     }
 
-    let cause = if restores(stored.position) < restores(resumes_after) {
-        "they still waited in the feed, which a restore does not keep"
-    } else {
-        "the feed was compacted"
-    };
     app.metrics.count_skipped_changes(consumer, changes);
     tracing::error!(
         shard = shard.0,
         by = consumer,
         changes,
         last_progress = %time::rfc3339(stored.moved_ms),
-        see = MANUAL,
-        "{messages} were lost: {cause}"
+        "{messages} were lost: the feed no longer has their changes"
     );
     Ok(resumes_after)
 }

@@ -165,6 +165,8 @@ impl Handle for Handler<'_> {
     type Error = Error;
 
     const BEGIN: Option<u64> = None;
+    // Jobs find their work in the state.
+    const CROSSES_RESTORES: bool = false;
 
     async fn changes(&mut self, _: ShardId, changes: &[Change]) -> Result<(), Error> {
         self.job.observe(changes);

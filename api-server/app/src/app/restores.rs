@@ -41,20 +41,21 @@ impl RestoreTimes {
 }
 
 impl App {
-    /// Takes a recent revision of any shard, so that a cluster without restores is not asked.
+    /// Returns the times that are needed for `revision`, and for all earlier ones. A cluster without restores is not asked.
     pub async fn restore_times(&self, revision: u64) -> Result<&RestoreTimes, Error> {
         static NONE: LazyLock<RestoreTimes> = LazyLock::new(RestoreTimes::default);
-        match restores(revision) {
-            0 => Ok(&NONE),
-            number => {
-                Box::pin(self.restore_times.get_or_try_init(|| self.record_restore(number))).await
-            }
+        if restores(revision) == 0 {
+            return Ok(&NONE);
         }
+        Box::pin(self.restore_times.get_or_try_init(|| self.record_restore())).await
     }
 
-    async fn record_restore(&self, number: u64) -> Result<RestoreTimes, Error> {
+    async fn record_restore(&self) -> Result<RestoreTimes, Error> {
         let holder = Restores::of_cluster();
         let consumers = self.inventory.consumers(ShardId(0)).await?;
+
+        // The caller's revision may be from before the last restore, since backups keep the changes that are owed.
+        let number = restores(consumers.at.revision);
         let mut moments = consumers
             .value
             .iter()

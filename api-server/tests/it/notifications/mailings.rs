@@ -539,7 +539,25 @@ async fn server_that_takes_over_continues_a_new_date_at_its_page() {
 }
 
 #[tokio::test]
-async fn restored_cluster_sends_new_tickets_in_spite_of_old_bookmarks_and_a_missing_feed() {
+async fn restored_cluster_finishes_a_mailing_and_lets_new_tickets_overtake_it() {
+    let post = Post::holding_fans();
+    let old = post.server(&Cluster::new());
+    let event = event_with_buyers(&old, &fans(30)).await;
+    old.cluster.register_consumer(SHARD, "letters", None).await.unwrap();
+    cancel(&old, &event).await;
+
+    let restored = post.server(&old.cluster.restored().await);
+    let _loops = notify::start(&restored.app, &[Transport::Email], &CancellationToken::new());
+    post.until_held(1).await;
+    Order::new(&restored).await;
+    post.until_accepted(ANN, 1).await;
+
+    post.gate.close();
+    until("all fans", async || BTreeSet::from_iter(post.recipients()).len() == 31).await;
+}
+
+#[tokio::test]
+async fn restored_cluster_sends_new_tickets_in_spite_of_old_bookmarks() {
     let post = Post::holding_fans();
     let first = post.server(&Cluster::new());
     first.cluster.register_consumer(SHARD, "letters", None).await.unwrap();

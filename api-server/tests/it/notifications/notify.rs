@@ -16,8 +16,9 @@ use rowlock_client::types::{BookingId, ChangeKind, ShardId};
 use rowlock_client::waitlist::WaitlistChange;
 use rowlock_client::{CLUSTER, key, subject};
 use serde_json::json;
+use tokio_util::sync::CancellationToken;
 
-use crate::harness::{Reply, Server};
+use crate::harness::{Reply, Server, until};
 use crate::notifications::twilio::{Fault, Phones};
 use crate::support::waiting::sold_out;
 use crate::waiting::waitlist::give_back;
@@ -81,6 +82,36 @@ async fn buyer_gets_email_and_sms_if_opted_in() {
     let link = format!("https://shop.example/bookings/{}", anns.text_at("/bookingId"));
     let words = format!("Your tickets for Dvořák: New World: {link}");
     assert_eq!(sent, [("+46701234567".to_owned(), words)]);
+}
+
+#[tokio::test]
+async fn restored_cluster_sends_the_owed_email_and_sms_except_to_a_deleted_account() {
+    let (old, event) = Server::with_event().await;
+    let (ann, bob) = (user(&old, "ann", true).await, user(&old, "bob", true).await);
+    for consumer in ["letters", "texts"] {
+        old.cluster.register_consumer(ShardId(0), consumer, None).await.unwrap();
+    }
+    buys(&old, &event, &bob, 0).await;
+    let paid = buys(&old, &event, &ann, 1).await;
+    http!(old, bearer(bob) DELETE "/users/me" {"password": "correct horse"} => 204);
+    old.until_emails(2).await;
+
+    let new = Server::over(old.cluster.restored().await, Arc::clone(&old.app.provider));
+    let phones = Phones::start().await;
+    let transports = [Transport::Email, Transport::Sms(Arc::new(phones.client("Rowlock")))];
+    let stop = CancellationToken::new();
+    let _loops = api_app::notify::start(&new.app, &transports, &stop);
+    let began = new.cluster.revision().await;
+    until("both consumers to pass the restore", async || {
+        let consumers = new.cluster.consumers(ShardId(0)).await.unwrap().value;
+        consumers.iter().all(|it| it.position >= began)
+    })
+    .await;
+
+    let (emails, sent) = (new.emails(), phones.sent());
+    assert_eq!((emails.len(), sent.len()), (1, 1), "{emails:?} {sent:?}");
+    check!(&emails[0] => has ["To: <ann@example.org>", paid.id()]);
+    assert!(sent[0].1.ends_with(&paid.id()), "{sent:?}");
 }
 
 #[tokio::test]

@@ -11,6 +11,7 @@ use api_payments::provider::NewRefund;
 use api_payments::saga::ResumeReason;
 use rowlock_client::WatchError;
 use rowlock_client::consume::Handle as _;
+use rowlock_client::engine::{Engine, Notice};
 use rowlock_client::organisations::MemberRole;
 use rowlock_client::types::{BookingId, Named, OrganisationId, ShardId};
 use rowlock_client::{CLUSTER, key, subject};
@@ -396,22 +397,41 @@ async fn p4_repeats_are_recognised_after_a_restore() {
     http!(unaware, "organiser" POST "/events" key "k" {..new_event, "name": "Other"} => 422 "idempotency-key-reused");
 }
 
-/// Lets the consumers of emails and webhooks meet the beginning of a restored feed. Returns the server's metrics.
-async fn skip_to_the_restored_feed(server: &Server) -> String {
-    let shard = ShardId(0);
-    let Err(WatchError::Compacted { oldest }) = server.cluster.watch(shard, 0).next().await else {
-        panic!("a restored cluster has no old changes");
-    };
-
-    let mut notifier = Notifier::new(server.app.clone(), Transport::Email);
-    notifier.read_anew(shard, oldest).await.unwrap();
-    Dispatcher::new(server.app.clone()).read_anew(shard, oldest).await.unwrap();
-    server.metrics().await
+/// Returns the revision at which a reader that is no named consumer finds the feed to begin.
+async fn feed_start(cluster: &Cluster, after: u64) -> Option<u64> {
+    match cluster.watch(ShardId(0), after).next().await {
+        Err(WatchError::Compacted { oldest }) => oldest,
+        other => panic!("a restored cluster gave out {other:?}"),
+    }
 }
 
 #[tokio::test]
-async fn restore_reports_skipped_changes_only_of_a_consumer_that_was_behind() {
-    let old = Server::of_cluster(&Cluster::new(), |_| {});
+async fn owed_changes_reach_an_own_shop_before_the_gap_and_no_other_reader() {
+    let old = Server::new();
+    old.venue().await;
+    let shop = old.cluster.register_consumer(ShardId(0), "shop", None).await.unwrap().value;
+    sell(&old).await;
+    let owed = old.cluster.changes(shop.position).await;
+    let new = old.cluster.restored().await;
+
+    let began = new.revision().await;
+    for after in [0, shop.position, old.cluster.revision().await] {
+        assert_eq!(feed_start(&new, after).await, Some(began), "after {after}");
+    }
+
+    let (sender, mut notices) = tokio::sync::mpsc::unbounded_channel();
+    let engine = Engine::from(new.server_client());
+    tokio::spawn(async move { engine.consume("shop", |it| async { Ok(sender.send(it)?) }).await });
+    let mut handled = Vec::new();
+    while let Notice::Changed { change, .. } = notices.recv().await.unwrap() {
+        handled.push(*change);
+    }
+    assert_eq!(handled, owed);
+}
+
+#[tokio::test]
+async fn restore_of_version_4_reports_skipped_changes_only_of_a_consumer_that_was_behind() {
+    let old = Server::of_cluster(&Cluster::at_version(ClusterVersion::V4), |_| {});
     let shard = ShardId(0);
     let letters = old.cluster.register_consumer(shard, "letters", None).await.unwrap().value;
     old.event().await;
@@ -422,7 +442,12 @@ async fn restore_reports_skipped_changes_only_of_a_consumer_that_was_behind() {
     let once = restore(&old).await;
     let twice = restore(&once).await;
     for server in [&once, &twice] {
-        let metrics = skip_to_the_restored_feed(server).await;
+        let oldest = feed_start(&server.cluster, 0).await;
+        let mut notifier = Notifier::new(server.app.clone(), Transport::Email);
+        notifier.read_anew(shard, oldest).await.unwrap();
+        Dispatcher::new(server.app.clone()).read_anew(shard, oldest).await.unwrap();
+
+        let metrics = server.metrics().await;
         for (consumer, changes) in [("letters", waiting), ("webhooks", 0)] {
             let line =
                 format!("rowlock_skipped_changes_total{{consumer=\"{consumer}\"}} {changes}\n");

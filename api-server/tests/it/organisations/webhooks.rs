@@ -155,6 +155,14 @@ impl Hall {
         loops
     }
 
+    /// Goes on in a cluster that is restored from a backup of this moment.
+    async fn restore(&mut self) {
+        let cluster = self.server().cluster.restored().await;
+        let new = Server::over(cluster, Arc::clone(&self.server().app.provider));
+        self.told = new.cluster.revision().await;
+        self.world.server = new;
+    }
+
     /// Sells three seats, and lets the receiver refuse the first message. Returns the bookings once their retry is due.
     async fn sell_while_lagging(&mut self, receiver: &Receiver) -> [String; 3] {
         self.call(receiver, json!(["booking.confirmed"])).await;
@@ -215,6 +223,70 @@ async fn two_restores_of_one_backup_give_their_messages_different_ids() {
     assert_eq!(revisions[0], revisions[1]);
     let ids: Vec<_> = receiver.calls().into_iter().map(|it| it.id).collect();
     assert!(ids[0] == ids[1] && ids[2] == ids[3] && ids[0] != ids[2], "{ids:?}");
+}
+
+fn ids(calls: &[Call]) -> Vec<String> {
+    calls.iter().map(|call| call.id.clone()).collect()
+}
+
+#[tokio::test]
+async fn owed_messages_keep_their_ids_through_two_restores_and_new_ones_follow() {
+    let (mut hall, receiver) = (Hall::open().await, Receiver::start().await);
+    hall.call(&receiver, json!(["booking.confirmed"])).await;
+    hall.server().cluster.register_consumer(ShardId(0), "webhooks", None).await.unwrap();
+
+    // Each cluster sends its message, but no backup has the acknowledgement.
+    let mut sold = Vec::new();
+    for seat in 0..2 {
+        sold.push(hall.sell(seat).await);
+        hall.tell_news().await;
+        hall.restore().await;
+    }
+    sold.push(hall.sell(2).await);
+
+    let _loops = webhooks::start(&hall.server().app, &CancellationToken::new());
+    until("all messages", async || receiver.calls().len() >= 5).await;
+    assert_eq!(receiver.bookings()[2..], sold);
+    let ids = ids(&receiver.calls());
+    assert_eq!(ids[..2], ids[2..4]);
+    assert!(ids[4].contains('r'), "a new id has the time of the last restore: {ids:?}");
+}
+
+#[tokio::test]
+async fn lagging_endpoint_gets_its_messages_from_before_and_after_a_restore_in_order() {
+    let (mut hall, receiver) = (Hall::open().await, Receiver::start().await);
+    hall.server().cluster.register_consumer(ShardId(0), "webhook-retries", None).await.unwrap();
+    let mut sold = hall.sell_while_lagging(&receiver).await.to_vec();
+
+    hall.restore().await;
+    sold.push(hall.sell(3).await);
+    hall.tell_news().await;
+    hall.try_again().await;
+
+    assert_eq!(receiver.bookings()[1..], sold);
+    let ids = ids(&receiver.calls());
+    assert_eq!(ids[0], ids[1], "the refused message comes again under its id");
+    let backlog = Retries::new(hall.server().app.clone()).backlog().await.unwrap();
+    assert!(backlog.endpoints.is_empty(), "{backlog:?}");
+}
+
+#[tokio::test]
+async fn endpoint_catches_up_if_the_restore_has_lost_the_last_changes_that_it_missed() {
+    let (mut hall, receiver) = (Hall::open().await, Receiver::start().await);
+    hall.server().cluster.register_consumer(ShardId(0), "webhook-retries", None).await.unwrap();
+    let sold = hall.sell_while_lagging(&receiver).await;
+    let ended = hall.server().cluster.revision().await;
+    hall.restore().await;
+    hall.server().cluster.advance(2 * 3_600_000);
+
+    // The organisation's shard was saved later than the event's.
+    let retries = Retries::new(hall.server().app.clone());
+    let mut backlog = retries.backlog().await.unwrap();
+    backlog.endpoints[0].lag.until = ended + 5;
+    retries.retry_due(backlog).await;
+
+    assert_eq!(receiver.bookings()[1..], sold);
+    assert!(retries.backlog().await.unwrap().endpoints.is_empty());
 }
 
 #[tokio::test]

@@ -12,6 +12,7 @@
 //! - A change is handled at least once: after a failure, a restart or a take-over those that were not
 //!   acknowledged come again. Handling must be safe to repeat.
 //! - While this process handles changes it holds the lease, by a clock that runs ahead of the cluster's.
+//! - After a restore, a handler first gets the changes that were unacknowledged in the backup, with their old revisions.
 //! - A handover to the preferred process repeats no change.
 
 mod holder;
@@ -25,6 +26,7 @@ use std::future::Future;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
+use rowlock_proto::backup::restores;
 use rowlock_proto::{ErrorCode, ShardId};
 use rowlock_types::consumers::ConsumerCommand;
 use tokio::time::Instant;
@@ -33,10 +35,14 @@ use self::holder::LeaseHolder;
 pub use self::job::Job;
 pub use self::preference::{LeaseStatus, Preference};
 use self::turn::Step;
+use crate::fault_log::Fault;
 use crate::feed::watch::{Watch, WatchError};
 use crate::model::error::Error;
 use crate::model::types::Change;
 use crate::transport::client::Client;
+
+const FOLLOWING: Fault = Fault::warning("following a feed failed", "following a feed works again");
+const HANDLING: Fault = Fault::warning("handling changes failed", "handling changes works again");
 
 /// Name and holder under which a feed is followed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -68,6 +74,10 @@ pub trait Handle: Send {
     /// sent them, often one by one, however far the handler is behind.
     const MERGES_BACKLOG: bool = false;
 
+    /// True if the changes that a restore has kept are handled, and [`Self::restored`] follows them. If the restore added
+    /// shards, they may be about events that are in another shard now. False if [`Self::read_anew`] is called instead.
+    const CROSSES_RESTORES: bool = true;
+
     /// Handles consecutive changes. If that fails they come again, and changes that were handled may come again too.
     fn changes(
         &mut self,
@@ -82,6 +92,16 @@ pub trait Handle: Send {
         shard: ShardId,
         oldest: Option<u64>,
     ) -> impl Future<Output = Result<u64, Self::Error>> + Send;
+
+    /// Called between the last change from before a restore and the first one after the revision `began`. The restore
+    /// may have lost changes that were handled.
+    fn restored(
+        &mut self,
+        _shard: ShardId,
+        _began: u64,
+    ) -> impl Future<Output = Result<(), Self::Error>> + Send {
+        async { Ok(()) }
+    }
 
     /// Returns the last revision that the handler has worked on, if it reads beyond the changes that it is given. The
     /// lease is handed over to a [preferred](Preference) process only once that revision is acknowledged.
@@ -251,11 +271,27 @@ async fn work<H: Handle>(
     let shard = holder.shard;
     let feed = watch.get_or_insert_with(|| {
         let feed = holder.client.watch(shard, after);
+        let feed = if H::CROSSES_RESTORES { feed.across_restores() } else { feed };
         if H::ENCODED { feed.with_encoded() } else { feed }
     });
-    let outcome = match tokio::time::timeout_at(until, feed.next_shared()).await {
+    let next = tokio::time::timeout_at(until, feed.next_shared()).await;
+    if matches!(next, Ok(Ok(_))) {
+        holder.log_success(FOLLOWING);
+    }
+
+    let outcome = match next {
         // Nothing came, which is no failure.
         Err(_) => return,
+        Ok(Ok(batch)) if restores(feed.after()) > restores(after) => {
+            let began = batch.changes().first().map_or(feed.after(), |first| first.revision - 1);
+            match holder.alongside(handler.restored(shard, began)).await {
+                Some(Ok(())) => {
+                    record_handled(holder, began);
+                    handle(holder, handler, batch.changes()).await
+                }
+                ended @ (Some(Err(_)) | None) => ended,
+            }
+        }
         Ok(Ok(batch)) if H::MERGES_BACKLOG => {
             let mut changes = batch.into_owned().changes;
             // An error is met again at the next turn.
@@ -276,10 +312,10 @@ async fn work<H: Handle>(
             );
             *watch = None;
             let read = holder.alongside(handler.read_anew(shard, oldest)).await;
-            read.map(|read| read.map(|revision| holder.turn.handled(revision)))
+            read.map(|read| read.map(|revision| record_handled(holder, revision)))
         }
         Ok(Err(error)) => {
-            holder.say("failed to follow a feed", &error);
+            holder.log_failure(FOLLOWING, &error);
             *watch = None;
             return holder.turn.failed(Instant::now());
         }
@@ -289,7 +325,7 @@ async fn work<H: Handle>(
         None => *watch = None,
         Some(Ok(())) => {}
         Some(Err(error)) => {
-            holder.say("failed to handle changes", &error);
+            holder.log_failure(HANDLING, &error);
             *watch = None;
             holder.turn.failed(Instant::now());
         }
@@ -311,9 +347,14 @@ async fn handle<H: Handle>(
         }
 
         match outcome {
-            Some(Ok(())) => holder.turn.handled(last.revision),
+            Some(Ok(())) => record_handled(holder, last.revision),
             ended @ (Some(Err(_)) | None) => return ended,
         }
     }
     Some(Ok(()))
+}
+
+fn record_handled(holder: &mut LeaseHolder<'_>, revision: u64) {
+    holder.log_success(HANDLING);
+    holder.turn.handled(revision);
 }

@@ -347,6 +347,8 @@ impl Handle for UserLists {
     const STEP_MAX: usize = 4_096;
     // One sale at a time, with a rest after each, would fall behind, and make a log entry for each.
     const MERGES_BACKLOG: bool = true;
+    // Lists may name bookings that the restore has lost, and only reading the whole state finds those.
+    const CROSSES_RESTORES: bool = false;
 
     async fn changes(&mut self, shard: ShardId, changes: &[Change]) -> Result<(), Error> {
         let began = Instant::now();

@@ -11,7 +11,6 @@ use crate::time::shown;
 /// The shards of an archive that ran to the end are at most a few intervals apart.
 const USUAL_SPREAD_MAX: SignedDuration = SignedDuration::from_secs(10);
 const MANUAL: &str = "docs/operate/backups.md#after-a-restore";
-const UNSENT_MANUAL: &str = "docs/operate/backups.md#unsent-emails-and-webhooks";
 const REHEARSAL_MANUAL: &str = "docs/operate/backups.md#rehearsing-a-restore";
 
 impl Restored {
@@ -47,7 +46,6 @@ impl Restored {
             "lost-sale list",
         ));
         steps.push(format!("Repeat what staff did after that time, as {MANUAL} lists it."));
-        steps.push(format!("Check for lost emails and webhooks, as {UNSENT_MANUAL} describes it."));
 
         numbered(steps)
     }

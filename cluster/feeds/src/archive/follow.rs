@@ -199,6 +199,8 @@ impl Handle for Follower {
     type Error = anyhow::Error;
 
     const ENCODED: bool = true;
+    // An archive is of one cluster. Audits look for an event's earlier changes in the old cluster's shard and archive.
+    const CROSSES_RESTORES: bool = false;
 
     async fn changes(&mut self, _: ShardId, changes: &[Change]) -> Result<(), Self::Error> {
         if self.failed.is_some() {

@@ -1,7 +1,8 @@
 //! Events as brokers store them: CloudEvents 1.0, written as JSON.
 
 use rowlock_client::messages::{self, Reader, all, id};
-use rowlock_client::types::{Change, ShardId};
+use rowlock_client::restores::Restores;
+use rowlock_client::types::{Change, EventId, ShardId};
 use rowlock_client::{Client, Error};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -88,14 +89,34 @@ fn snake_case(value: &Value) -> Value {
 /// Converts changes of a cluster to events.
 #[derive(Debug)]
 pub struct Writer {
+    client: Client,
     cluster: String,
+    /// All shards have the same earlier clusters, so they are read once, with the first event.
+    restores: Option<Restores>,
     reader: Reader,
 }
 
 impl Writer {
     pub fn new(client: &Client) -> Self {
         let cluster = hex::encode(client.map().cluster);
-        Self { cluster, reader: Reader::new(client.clone()) }
+        let reader = Reader::new(client.clone());
+        Self { client: client.clone(), cluster, restores: None, reader }
+    }
+
+    /// Returns the id of the cluster that made a change. That cluster may have published the change before a restore,
+    /// and receivers recognise a duplicate only by the same source.
+    async fn cluster_of(&mut self, change: &Change, event: EventId) -> Result<String, Error> {
+        if self.restores.is_none() {
+            match self.client.restores(event).await {
+                Ok(found) => self.restores = Some(found.value),
+                // An archive may have events that a restore has lost.
+                Err(Error::Refused(_)) => {}
+                Err(error) => return Err(error),
+            }
+        }
+
+        let earlier = self.restores.as_ref().and_then(|it| it.earlier_cluster(change.revision));
+        Ok(earlier.map_or_else(|| self.cluster.clone(), hex::encode))
     }
 
     /// Returns the events of the changes, in their order.
@@ -110,10 +131,11 @@ impl Writer {
                 let (kind, about) = (message.kind, message.about);
                 let Some(event) = self.reader.event_of(change, about).await? else { continue };
                 let Some(data) = self.reader.data(change, message, event).await? else { continue };
+                let cluster = self.cluster_of(change, event).await?;
                 events.push(Event {
                     specversion: "1.0".to_owned(),
                     id: id(shard.0, change.revision, nth),
-                    source: format!("/rowlock/{}/{}", self.cluster, shard.0),
+                    source: format!("/rowlock/{cluster}/{}", shard.0),
                     kind: kind.to_owned(),
                     subject: data["bookingId"]
                         .as_str()

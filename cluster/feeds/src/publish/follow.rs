@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use rowlock_client::Client;
 use rowlock_client::types::{Change, ShardId};
+use rowlock_proto::backup::changes_between;
 use serde::Serialize;
 use tokio::sync::watch;
 
@@ -84,7 +85,7 @@ impl Work for Publisher {
     }
 
     fn missed(&mut self, shard: ShardId, after: u64, until: u64) {
-        self.metrics.missed(until - after);
+        self.metrics.missed(changes_between(after, until));
         tracing::error!(
             shard = shard.0,
             after,

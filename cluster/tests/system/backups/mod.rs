@@ -5,6 +5,7 @@ mod backup;
 mod growing;
 mod lineage;
 pub(crate) mod lost_majority;
+mod owed_messages;
 mod point_in_time;
 mod restore;
 mod restored;

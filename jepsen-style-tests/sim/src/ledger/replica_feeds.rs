@@ -41,6 +41,10 @@ impl ReplicaFeeds {
                     *read = gone.oldest;
                     continue;
                 }
+                Err(feed::Error::RestoreGap { began }) => {
+                    *read = began;
+                    continue;
+                }
                 // A replica whose disk fails is about to stop.
                 Err(_) => return,
             };

@@ -127,6 +127,7 @@ impl Service {
             moment_ms: request.moment_unix_ms,
             now_ms: request.now_unix_ms,
             is_lossless: request.is_complete,
+            old_cluster: super::cluster_of(request.backup.as_ref()),
         };
         let revision = super::install(&group, receiver, members, restore).await;
         drop(guard);

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use api_base::fault_log::Fault;
 use futures_util::FutureExt as _;
 use rowlock_client::types::{Change, ShardId};
 use rowlock_client::{Error, Watch};
@@ -14,6 +15,11 @@ use super::round::Round;
 use crate::notify::bookmarks::Bookmarks;
 use crate::notify::trigger::Batch;
 use crate::notify::{Notifier, stopping, unavailable};
+
+const READING: Fault =
+    Fault::warning("reading ahead in the feed failed", "reading ahead in the feed works again");
+const SENDING: Fault =
+    Fault::warning("sending notifications failed", "sending notifications works again");
 
 /// The pause after a failure doubles, within these limits.
 const PAUSE_MIN: Duration = Duration::from_millis(200);
@@ -82,6 +88,7 @@ impl Lane {
             self.attempted = self.attempted.max(last.revision);
             Box::pin(self.notifier.send(batch)).await?;
             self.is_bookmark_stale = true;
+            self.notifier.app.faults.succeeded(SENDING, self.name());
 
             // A failed batch can come again in several shorter ones, which all need its keys.
             if last.revision == self.attempted {
@@ -114,9 +121,18 @@ impl Lane {
         }
 
         self.write_bookmark().await;
-        if let Err(error) = Box::pin(self.follow(None, round)).await {
-            tracing::warn!(shard = self.shard.0, %error, "reading ahead in the feed failed");
-        }
+        let followed = Box::pin(self.follow(None, round)).await;
+        self.notifier.app.faults.record(READING, self.name(), &followed);
+    }
+
+    /// Names the lane in the log.
+    fn name(&self) -> String {
+        format!(
+            "{} ({:?}) in shard {}",
+            self.notifier.transport.consumer(),
+            self.class,
+            self.shard.0
+        )
     }
 
     /// Reads the feed after this lane's position, and sends its part of it, up to the revision `end` or until the round
@@ -142,7 +158,7 @@ impl Lane {
                 if self.notifier.stop.is_cancelled() {
                     break;
                 }
-                tracing::warn!(shard = self.shard.0, %error, "sending notifications failed");
+                self.notifier.app.faults.failed(SENDING, self.name(), error);
                 pause = (pause * 2).clamp(PAUSE_MIN, PAUSE_MAX);
                 round.unless_over(tokio::time::sleep(pause)).await;
                 feed = self.watch();
@@ -166,7 +182,7 @@ impl Lane {
     }
 
     fn watch(&self) -> Watch {
-        self.notifier.app.inventory.watch(self.shard, self.position)
+        self.notifier.app.inventory.watch(self.shard, self.position).across_restores()
     }
 
     async fn write_bookmark(&mut self) {

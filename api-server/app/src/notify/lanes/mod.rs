@@ -22,6 +22,7 @@
 //!   ahead after a while (`Round::is_overdue`), and the consumer gets to its next batch.
 //! - Two lanes write to one buyer: each email is written from the booking as it is then, under the booking's lock. So the
 //!   later email is never the older one, and no tickets follow a cancellation.
+//! - The cluster is restored: the lanes go on in the changes that the backup has kept, and read ahead into the new ones.
 //! - The feed is compacted: the consumer skips to the oldest change, and the lanes go on from there.
 
 mod class;

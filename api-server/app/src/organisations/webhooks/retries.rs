@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use api_base::fault_log::Fault;
 use api_base::time;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use rowlock_client::consume::{self, Job};
@@ -29,6 +30,11 @@ use super::{dispatcher, pauses};
 use crate::app::{App, fleet};
 use crate::delivery::webhook_sender::Target;
 use crate::delivery::webhook_sender::message::Message;
+
+const RETRYING: Fault =
+    Fault::warning("retrying a webhook failed", "retrying a webhook works again");
+const ROUND: Fault =
+    Fault::warning("a round of webhook retries failed", "the rounds of webhook retries work again");
 
 /// Name of the consumer, in every shard.
 pub(super) const CONSUMER: &str = "webhook-retries";
@@ -187,10 +193,14 @@ impl Retries {
         let until = Instant::now() + ROUND_TIME_MAX;
         let trying = backlog.into_due_endpoints().into_iter().map(|entry| {
             async move {
-                if let Err(error) = send_missed_messages(self, &entry, until).await {
-                    let shard = entry.shard.0;
-                    tracing::warn!(shard, %error, "retrying a webhook failed");
-                }
+                let sent = send_missed_messages(self, &entry, until).await;
+
+                let Lagging { target, shard, .. } = &entry;
+                let subject = format!(
+                    "{:032x} of {} in shard {}",
+                    target.webhook, target.organisation, shard.0
+                );
+                self.app.faults.record(RETRYING, subject, &sent);
             }
             .boxed()
         });
@@ -211,7 +221,7 @@ async fn send_missed_messages(
         retries.lock_accepted().remove(&key).filter(|(revision, _)| *revision == lag.after + 1);
     let (mut to, mut sent) = (lag.after, Sent { last_accepted, ..Sent::default() });
     let mut reader = Reader::new(app.clone());
-    let mut feed = app.inventory.watch(*shard, to);
+    let mut feed = app.inventory.watch(*shard, to).across_restores();
 
     let stop = &retries.stop;
     let deadline = Deadline { at: until, stop: Some(stop.signal.clone()) };
@@ -230,7 +240,7 @@ async fn send_missed_messages(
                 );
                 app.metrics.count_webhook("lost");
                 to = oldest;
-                feed = app.inventory.watch(*shard, to);
+                feed = app.inventory.watch(*shard, to).across_restores();
                 continue;
             }
             Ok(Err(error)) => return Err(Error::Unavailable { reason: error.to_string() }),
@@ -263,7 +273,8 @@ async fn send_missed_messages(
         if !is_complete {
             break;
         }
-        to = changes.last().map_or(to, |last| last.revision);
+        // A restore may have lost the last changes that the endpoint has missed, and then the feed skips beyond them.
+        to = feed.after().min(lag.until);
     }
     if sent.is_gone {
         // If the owner edited the endpoint meanwhile, it stays enabled and lagging, and the next round tries the new
@@ -298,10 +309,9 @@ struct Worker {
 
 impl Job for Worker {
     async fn round(&mut self) -> Duration {
-        Box::pin(self.run_round()).await.unwrap_or_else(|error| {
-            tracing::warn!(%error, "a round of webhook retries failed");
-            ROUND_PAUSE_MIN
-        })
+        let pause = Box::pin(self.run_round()).await;
+        self.retries.app.faults.record(ROUND, "", &pause);
+        pause.unwrap_or(ROUND_PAUSE_MIN)
     }
 }
 

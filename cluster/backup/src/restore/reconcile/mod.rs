@@ -18,7 +18,7 @@
 //! | a sale in a user's list, or the row or membership itself | the list is wrong | the consumer `user-lists` reads all again |
 //! | a receipt, or its number | a number could be issued twice | each restore begins a new series |
 //! | payments and refunds | the provider disagrees | API servers compare from the earliest end on |
-//! | changes that consumers have seen | positions would name other changes | revisions skip ahead, so all read anew |
+//! | changes that consumers have seen | positions would name other changes | revisions skip ahead, and consumers are told |
 //! | events and bookings whose numbers are used again | old references could name new ones | ids have a part of their request's key |
 //! | an identity's link, or its account | the identity can't sign in | the next sign-in completes it, as after a crash |
 //! | a request's record, a daily budget, a queued email | as in any restore | `differences.rs` |

@@ -1,5 +1,7 @@
 //! A division's rounds, and the shards that begin with them. The core's model compares the answers of divided clusters.
 
+mod owed_changes;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -27,7 +29,7 @@ use super::replica::{
 };
 use crate::fixture;
 
-const LOSSY: Restore = Restore { moment_ms: 77, now_ms: 99, is_lossless: false };
+const LOSSY: Restore = Restore { moment_ms: 77, now_ms: 99, is_lossless: false, old_cluster: None };
 const LOSSLESS: Restore = Restore { is_lossless: true, ..LOSSY };
 const SELLER: OrganisationId = OrganisationId(5);
 

@@ -1,8 +1,8 @@
 //! A snapshot carries the changes that named consumers have yet to acknowledge.
 //!
 //! These can go wrong: the changes are missing, at once or after a restart; a replica that got them can't pass them on;
-//! a crash leaves the new state without them; an aborted transfer leaves rows behind; a backup gets chunks that it
-//! can't read.
+//! a crash leaves the new state without them; an aborted transfer leaves rows behind. `division/owed_changes.rs`
+//! has the tests of backups.
 
 use std::sync::Arc;
 
@@ -134,8 +134,6 @@ async fn snapshot_that_is_aborted_or_lacks_its_feed_chunk_leaves_no_feed_rows() 
 }
 
 #[tokio::test]
-async fn feed_is_not_sent_without_a_consumer_or_to_a_backup() {
+async fn feed_is_not_sent_without_a_consumer() {
     assert_eq!(kinds(&snapshot(&mut leader(&[]).await).await), [0, 1, 2]);
-    let (_, backup) = leader(&[POSITION]).await.state.save().unwrap();
-    assert_eq!(kinds(&read_all(backup)), [0, 1, 2]);
 }
