@@ -1,5 +1,5 @@
 //! The stored list of money that no booking takes: lost sales and other charges, refunds, failed refunds and disputes.
-//! API servers add to it, `rowctl` decides, and nodes count.
+//! API servers and the client's engine add to it, `rowctl` decides, and nodes count.
 //!
 //! ```text
 //!   Resolved <--rowctl--> Open --rowctl--> Refunding --paid--> Refunded
@@ -47,7 +47,13 @@ pub enum MoneyKind {
     FailedRefund,
     /// Money that a bank has taken back, and that no booking records as a chargeback.
     Dispute,
+    /// A charge of an own shop that has bought nothing. The shop refunds it, since only it can reach its provider.
+    LateCharge,
 }
+
+/// The kinds whose entries begin with their name.
+const NAMED_KINDS: [MoneyKind; 4] =
+    [MoneyKind::Refund, MoneyKind::FailedRefund, MoneyKind::Dispute, MoneyKind::LateCharge];
 
 impl MoneyKind {
     pub const fn as_str(self) -> &'static str {
@@ -56,6 +62,7 @@ impl MoneyKind {
             Self::Refund => "refund",
             Self::FailedRefund => "failed-refund",
             Self::Dispute => "dispute",
+            Self::LateCharge => "late-charge",
         }
     }
 }
@@ -99,7 +106,7 @@ pub struct LostSale {
     /// Position in the list, from 0.
     pub number: u32,
     pub kind: MoneyKind,
-    /// The id of the refund or dispute, without spaces. It is empty for a charge.
+    /// The id of the refund or dispute, or the key of a late charge, without spaces. It is empty for a charge.
     pub reference: String,
     pub state: LostSaleState,
     /// The provider's id, which has no spaces.
@@ -173,9 +180,10 @@ impl LostSale {
         let text = format!("{state} {payment} {booking} {amount} {currency} {changed_ms} {note}");
         match kind {
             MoneyKind::Charge => text,
-            MoneyKind::Refund | MoneyKind::FailedRefund | MoneyKind::Dispute => {
-                format!("{} {reference} {text}", kind.as_str())
-            }
+            MoneyKind::Refund
+            | MoneyKind::FailedRefund
+            | MoneyKind::Dispute
+            | MoneyKind::LateCharge => format!("{} {reference} {text}", kind.as_str()),
         }
     }
 
@@ -184,8 +192,8 @@ impl LostSale {
         use LostSaleState::{Booked, Open, Refunded, Refunding, Resolved};
 
         let (first, rest) = value.split_once(' ')?;
-        let named = [MoneyKind::Refund, MoneyKind::FailedRefund, MoneyKind::Dispute];
-        let (kind, (reference, value)) = match named.into_iter().find(|it| it.as_str() == first) {
+        let named = NAMED_KINDS.into_iter().find(|it| it.as_str() == first);
+        let (kind, (reference, value)) = match named {
             Some(kind) => (kind, rest.split_once(' ')?),
             None => (MoneyKind::Charge, ("", value)),
         };
@@ -236,7 +244,7 @@ mod tests {
             "dispute case_7 open pi_1 bkg-00000000000000000000000007 8000 EUR 5 "
         );
 
-        for kind in [MoneyKind::Refund, MoneyKind::FailedRefund, MoneyKind::Dispute] {
+        for kind in NAMED_KINDS {
             let entry = charge.clone().about(kind, &"€ ".repeat(60));
             assert!(entry.reference.len() <= REFERENCE_BYTES_MAX && !entry.is_same(&charge));
             assert_eq!(LostSale::decode("0", &entry.encode()), Some(entry));

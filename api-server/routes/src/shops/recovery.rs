@@ -154,7 +154,7 @@ struct LateCharges {
 
 /// List the late charges whose refunds are not paid yet.
 ///
-/// Has at most 64. For each, run `POST /bookings/{bookingId}/checkout` with the goal `recover` and its `intent`.
+/// For each, run `POST /bookings/{bookingId}/checkout` with the goal `recover` and its `intent`.
 #[utoipa::path(get, path = "/organisations/{organisationId}/late-charges", tag = "shops",
     params(("organisationId" = String, Path, description = "The id, or `me` for the API key's organisation"), Paging),
     responses((status = 200, description = "The whole list", body = LateCharges)))]

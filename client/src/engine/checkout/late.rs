@@ -13,6 +13,7 @@
 //! - The shop has given the reference of an ended hold to another order: the charge is refunded, and sells nothing.
 //! - A restore has lost the attempt: the payment is refunded when the hold has ended, since `pay` could still reach it.
 
+use rowlock_proto::lost_sales::LostSaleState::{Booked, Open, Refunded};
 use rowlock_proto::saga::ResumeReason;
 
 use super::attempt::SagaStep;
@@ -67,6 +68,10 @@ impl Checkout {
     /// Finishes the payment of the order's latest attempt.
     async fn resume_attached(&mut self, payment: PaymentDetails) -> Result<Next, Error> {
         if self.order.state.was_paid() {
+            // A listed charge can buy its order after all, as long as none of it was refunded.
+            if matches!(self.goal, Goal::RecoverLate(_)) {
+                Box::pin(self.close_late_charge(Booked, &payment.currency)).await;
+            }
             Box::pin(self.record_refund_statuses(&payment)).await?;
             return Box::pin(self.pay_refunds()).await;
         }
@@ -126,11 +131,18 @@ impl Checkout {
     }
 
     pub(super) async fn refund_fenced_charge(&mut self, result: CallResult) -> Result<Next, Error> {
-        match result {
-            CallResult::Payment(payment) => self.refund_late(&payment).await,
-            // Without a description the charge is not listed, since recovery could never see that it is paid back.
-            _ => Ok(self.ask_to_refund_late(self.progress.amount, self.order.currency.clone(), 0)),
+        if let CallResult::Payment(payment) = result {
+            return self.refund_late(&payment).await;
         }
+
+        // Recovery follows only a charge that its provider can describe, or it would never see it paid back.
+        if result == CallResult::Failed {
+            Box::pin(self.list_late_charge(true)).await;
+        }
+
+        let (amount, currency) = (self.progress.amount, self.order.currency.clone());
+        Box::pin(self.report_late_charge(Open, amount, &currency)).await;
+        Ok(self.ask_to_refund_late(amount, currency, 0))
     }
 
     /// Makes sure that a payment which can't buy the order keeps no money.
@@ -165,7 +177,15 @@ impl Checkout {
 
         let is_paid_back =
             left == 0 && under_way.iter().all(|refund| refund.status == RefundStatus::Paid);
-        Box::pin(self.list_late_charge(!is_paid_back)).await;
+        if is_paid_back {
+            Box::pin(self.close_late_charge(Refunded, &payment.currency)).await;
+        } else {
+            Box::pin(self.list_late_charge(true)).await;
+
+            // A pending refund needs no person. If it fails, recovery opens the entry again.
+            let (state, amount) = if left == 0 { (Refunded, payment.amount) } else { (Open, left) };
+            Box::pin(self.report_late_charge(state, amount, &payment.currency)).await;
+        }
 
         if left == 0 {
             return self.end_refunded(is_paid_back).await;
@@ -208,7 +228,11 @@ impl Checkout {
                 Box::pin(self.list_late_charge(true)).await;
                 self.end_refunded(false).await
             }
-            CallResult::Unsupported => self.end_refunded(true).await,
+            CallResult::Unsupported => {
+                let (amount, currency) = (self.progress.amount, &self.order.currency);
+                Box::pin(self.report_late_charge(Refunded, amount, currency)).await;
+                self.end_refunded(true).await
+            }
             _ => Ok(Next::Unfinished),
         }
     }

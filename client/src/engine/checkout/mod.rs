@@ -26,6 +26,7 @@ mod late_list;
 mod refunds;
 mod refunds_elsewhere;
 mod run;
+mod unmatched;
 mod unpaid_deductions;
 
 use std::time::Duration;

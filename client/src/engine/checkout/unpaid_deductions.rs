@@ -6,20 +6,14 @@
 //! The code handles these failures:
 //! - The failure is reported twice, or to two processes: a payment has one entry, which only ever grows. So a shop that
 //!   reports ever new failures can't fill the list either.
-//! - The upgrade is not finalised: programs of 0.3.0 can't read such an entry, so the failure is logged.
+//! - The upgrade is not finalised: the list takes no such entry yet, so the failure is logged.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use rowlock_proto::lost_sales::{LostSale, LostSaleState, MoneyKind};
 
-use rowlock_proto::Slot;
-use rowlock_proto::lost_sales::{LostSale, LostSaleState, MoneyKind, page_name};
-use rowlock_proto::version::ClusterVersion;
-
-use super::refunds_elsewhere;
+use super::{refunds_elsewhere, unmatched};
 use crate::engine::error::Error;
 use crate::engine::order::Order;
 use crate::engine::provider::{PaymentDetails, RefundStatus};
-use crate::model::error::Error as CallError;
-use crate::transport::client::Client;
 
 const NOTE: &str =
     "an own shop had deducted it from a refund; have it pay the buyer, unless it has done so";
@@ -38,38 +32,18 @@ pub(super) async fn list(payment: &PaymentDetails, order: &Order) -> Result<(), 
         return Ok(());
     }
 
-    let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let now_ms = u64::try_from(since_1970.as_millis()).unwrap_or(u64::MAX);
-    let intent = order.details.intent.replace(char::is_whitespace, "_");
-    let entry = LostSale::open(&intent, order.id, missing, &order.details.currency, now_ms);
-    let entry = entry.about(MoneyKind::FailedRefund, &failed.id);
+    let entry = unmatched::entry(order, &order.details.intent, missing, &order.details.currency)
+        .about(MoneyKind::FailedRefund, &failed.id);
 
-    let engine = &order.scope.engine;
-    engine.read(|| Box::pin(store(&engine.client, &entry))).await
-}
-
-async fn store(client: &Client, entry: &LostSale) -> Result<(), CallError> {
-    let shard = client.shard_of(Slot::of(&page_name(0)));
-    if client.cluster_version(shard).await? < ClusterVersion::V5 {
-        tracing::error!(order = %entry.booking, amount = entry.amount, currency = entry.currency,
+    let is_same = |it: &LostSale| it.kind == entry.kind && it.booking == entry.booking;
+    let change = |known: Option<&LostSale>| {
+        let mut new = known.unwrap_or(&entry).changed(LostSaleState::Open, NOTE, entry.changed_ms);
+        new.amount = missing;
+        known.is_none_or(|known| known.amount < missing).then_some(new)
+    };
+    if !Box::pin(unmatched::update(order, is_same, change)).await? {
+        tracing::error!(order = %order.id, amount = missing, currency = entry.currency,
             "a refund from the provider's dashboard has failed after it was deducted; pay the customer by hand");
-        return Ok(());
     }
-
-    loop {
-        let all = client.lost_sales(0).await?;
-        let known = all.iter().find(|it| it.kind == entry.kind && it.booking == entry.booking);
-        if known.is_some_and(|known| known.amount >= entry.amount) {
-            return Ok(());
-        }
-
-        let mut new = known.unwrap_or(entry).changed(LostSaleState::Open, NOTE, entry.changed_ms);
-        new.amount = entry.amount;
-        if known.is_none() {
-            new.number = all.last().map_or(0, |last| last.number + 1);
-        }
-        if client.put_lost_sale(known, &new).await? {
-            return Ok(());
-        }
-    }
+    Ok(())
 }

@@ -153,7 +153,7 @@ fn text(list: &List, purchases: &[Purchase]) -> String {
             kind => printable(&format!("{} {}", kind.as_str(), it.reference)),
         };
         row![
-            it.payment,
+            printable(&it.payment),
             kind,
             it.booking.reference(),
             amount(it.amount, &it.currency),
@@ -173,7 +173,7 @@ fn text(list: &List, purchases: &[Purchase]) -> String {
 
     let is_charge = |sale: &LostSale| sale.kind == MoneyKind::Charge;
     if list.sales.iter().any(|it| !is_charge(it) && it.state == LostSaleState::Open) {
-        text += "\n\nSettle each open refund or dispute as its note says, and tick it off with `rowctl lost-sale resolve ID`.";
+        text += "\n\nSettle each open refund, dispute or late charge as its note says, and tick it off with `rowctl lost-sale resolve ID`.";
     }
 
     let has = |state| list.sales.iter().any(|it| is_charge(it) && it.state == state);

@@ -1,6 +1,8 @@
 //! Return pages, webhooks, a change of mind, and refunds that are pending or fail.
 
 use rowlock_client::checkout::{Call, CallResult, Checkout, Goal, LateCharges, Next, Progress};
+use rowlock_client::dependencies::futures_util::future::join_all;
+use rowlock_client::restores::LostSaleState::{self, Open, Refunded};
 use rowlock_client::restores::MoneyKind;
 
 use super::checkout_provider::Hosted;
@@ -75,6 +77,11 @@ impl Buyer {
 
     async fn owed(&self) -> Vec<RefundState> {
         self.now().await.owed.iter().map(|refund| refund.state).collect()
+    }
+
+    async fn unmatched(&self) -> Vec<(LostSaleState, u64)> {
+        let listed = self.shop.engine.client().lost_sales(0).await.unwrap();
+        listed.iter().map(|entry| (entry.state, entry.amount)).collect()
     }
 
     fn refunds(&self) -> usize {
@@ -444,6 +451,53 @@ async fn p6_recover_finishes_the_refund_of_a_late_charge_without_a_webhook() {
     buyer.bank.books().new_refunds = None;
     assert_eq!(buyer.recover().await.refunded, [buyer.order.id]);
     assert_eq!((buyer.recover().await, buyer.bank.kept()), (Recovered::default(), vec![0, TOTAL]));
+}
+
+#[tokio::test]
+async fn late_charge_has_one_entry_of_unmatched_money_that_follows_its_refund() {
+    let buyer = Buyer::after_a_decline().await;
+    assert_eq!((buyer.pay().await, buyer.completes("p2").await), ("action", "sold"));
+    buyer.bank.books().down = Some("refund");
+    assert_eq!(buyer.completes("p1").await, "unfinished");
+    assert_eq!(buyer.resume(" p1").await, "unfinished");
+    assert_eq!(buyer.unmatched().await, [(Open, TOTAL)]);
+
+    buyer.bank.books().down = None;
+    buyer.recover().await;
+    assert_eq!(buyer.unmatched().await, [(Refunded, TOTAL)]);
+
+    buyer.bank.set_refund("p1", 0, RefundStatus::Failed);
+    buyer.bank.refund_in_dashboard("p1", 500, RefundStatus::Paid);
+    buyer.bank.books().down = Some("refund");
+    buyer.resume("p1").await;
+    assert_eq!(buyer.unmatched().await, [(Open, TOTAL - 500)]);
+}
+
+#[tokio::test]
+async fn p6_recover_refunds_more_late_charges_than_one_page_holds() {
+    const CHARGES: usize = 130;
+
+    // The order has ended, so each of these payments is late.
+    let buyer = Buyer::after_a_decline().await;
+    buyer.order.release().await.unwrap();
+    let ids = Vec::from_iter((2..2 + CHARGES).map(|attempt| {
+        let (id, key) = (format!("p{attempt}"), format!("{}:{attempt}", buyer.order.id));
+        let charged = PaymentDetails::new(&id, key, TOTAL, "eur", Status::Charged);
+        buyer.bank.books().payments.push(charged);
+        id
+    }));
+
+    buyer.bank.books().down = Some("refund");
+    for webhooks in ids.chunks(10) {
+        let outcomes = join_all(webhooks.iter().map(|id| buyer.resume(id))).await;
+        assert_eq!(outcomes, ["unfinished"; 10]);
+    }
+
+    buyer.bank.books().down = None;
+    assert_eq!(buyer.recover().await.refunded, [buyer.order.id]);
+    assert_eq!(buyer.bank.kept(), [0; CHARGES + 1]);
+    assert_eq!(buyer.unmatched().await, [(Refunded, TOTAL); CHARGES]);
+    assert_eq!(buyer.recover().await, Recovered::default());
 }
 
 #[tokio::test]
