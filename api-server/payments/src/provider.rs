@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use api_base::secret::Secret;
+use api_base::timing::{Service, wait_for};
 use api_base::trace;
 use futures_util::future::BoxFuture;
 
@@ -44,6 +45,8 @@ pub struct Intent {
     pub state: IntentState,
     /// Empty if another program made the intent, in the same account.
     pub booking: String,
+    /// The id of the booking's event. Empty if the provider has no field for it.
+    pub event: String,
     /// Amount in minor units.
     pub amount: u64,
     pub currency: String,
@@ -79,8 +82,9 @@ pub struct NewIntent {
     /// Idempotency key: the same key creates the same intent.
     pub key: String,
     pub booking: String,
-    /// The event's id. Like `user`, it is only for display in the provider's dashboard.
+    /// The event's id, which says whose charge this is if a restore loses the booking.
     pub event: String,
+    /// Only for display in the provider's dashboard.
     pub user: String,
     /// The booking's reference, by which staff find it at the desk.
     pub reference: String,
@@ -364,6 +368,7 @@ pub type Answer<'a, T> = BoxFuture<'a, Result<T, Error>>;
 /// Awaits an operation of a provider in a tracing span. Returns `NoResponse` if one of its calls takes longer than
 /// `PROVIDER_TIME_MAX`, or all of them longer than `OPERATION_TIME_MAX`.
 pub async fn with_timeout<T>(answer: Answer<'_, T>) -> Result<T, Error> {
+    let _wait = wait_for(Service::Provider);
     let answer = async {
         let calls = call_timeout::run(PROVIDER_TIME_MAX, answer);
         let answer = Box::pin(tokio::time::timeout(OPERATION_TIME_MAX, calls)).await.ok().flatten();

@@ -53,6 +53,8 @@ enum Line {
         intent: String,
         key: String,
         booking: String,
+        #[serde(default)]
+        event: String,
         amount: u64,
         currency: String,
         method: String,
@@ -192,6 +194,7 @@ impl Ledger {
                 intent,
                 key,
                 booking,
+                event,
                 amount,
                 currency,
                 method,
@@ -208,6 +211,7 @@ impl Ledger {
                     id: intent.clone(),
                     state: IntentState::RequiresConfirmation,
                     booking,
+                    event,
                     amount,
                     currency,
                     method,
@@ -268,11 +272,14 @@ impl Ledger {
         }
 
         let intent = format!("{INTENT}{}", hex::encode(rand::random::<[u8; 12]>()));
-        let NewIntent { key, booking, amount, currency, method, request, fingerprint, .. } = new;
+        let NewIntent {
+            key, booking, event, amount, currency, method, request, fingerprint, ..
+        } = new;
         self.write(Line::Create {
             intent: intent.clone(),
             key,
             booking,
+            event,
             amount,
             currency,
             method,

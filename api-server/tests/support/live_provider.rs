@@ -37,6 +37,7 @@ impl Provider for Live {
             id: intent.to_owned(),
             state: IntentState::Succeeded,
             booking: "bkg-of-somebody".to_owned(),
+            event: String::new(),
             amount: 1,
             currency: "USD".to_owned(),
             method: String::new(),

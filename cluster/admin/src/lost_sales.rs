@@ -19,6 +19,9 @@ use rowlock_client::types::{Event, ShardId};
 use rowlock_client::{CLUSTER, Client, Error};
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::error::usage;
+use rowlock_facts::attributes;
+use rowlock_facts::attributes::keys::lost_charge::PAID_EVENT;
+use rowlock_facts::attributes::names::LostCharge;
 use rowlock_proto::backup::RESTORE_CONSUMER;
 use rowlock_proto::lost_sales::NOTE_BYTES_MAX;
 use tokio::time::Instant;
@@ -108,8 +111,16 @@ impl List {
         for sale in &self.sales {
             let locator = sale.booking.locator();
             let event = events.get(&(locator.slot(), locator.event_no()));
-            let event =
-                event.filter(|it| can_be_of_event(sale, it.created_ms, &it.spec.currency)).cloned();
+
+            // Another event may have taken that number. Not every provider names the event of a charge.
+            let charge = attributes::read(&self.client, LostCharge::of(&sale.payment)).await?;
+            let named = charge.get(PAID_EVENT)?;
+            let is_its_event = |it: &&Event| match named {
+                Some(named) => it.id == named,
+                None => can_be_of_event(sale, it.created_ms, &it.spec.currency),
+            };
+
+            let event = event.filter(is_its_event).cloned();
             let places = match &event {
                 Some(event) => self.held_places(sale, event).await?,
                 None => Vec::new(),
@@ -212,7 +223,7 @@ pub fn can_be_of_event(sale: &LostSale, created_ms: u64, currency: &str) -> bool
     created_ms <= sale.changed_ms && currency.eq_ignore_ascii_case(&sale.currency)
 }
 
-/// Returns the id that names an entry: the provider's id of a refund or dispute, or else that of the payment.
+/// Returns the id that names an entry: the provider's id of a charge, refund or dispute, or the key of a late charge.
 pub fn id_of(sale: &LostSale) -> &str {
     if sale.kind == MoneyKind::Charge { &sale.payment } else { &sale.reference }
 }
@@ -248,6 +259,11 @@ pub fn find(sales: &[LostSale], name: &str) -> anyhow::Result<u32> {
 /// Returns false if the sale has this decision already, and fails if it has another.
 pub fn is_due(sale: &LostSale, to: LostSaleState) -> anyhow::Result<bool> {
     let payment = id_of(sale);
+    if to == Refunding && sale.kind == MoneyKind::LateCharge {
+        bail!(
+            "{payment} was charged by an own shop, and only that can refund it; run the shop's recovery"
+        );
+    }
     if to == Refunding && sale.kind != MoneyKind::Charge {
         let kind = sale.kind.as_str();
         bail!(

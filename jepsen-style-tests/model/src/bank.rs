@@ -92,6 +92,7 @@ impl Ledger {
             id: intent.to_owned(),
             state,
             booking: String::new(),
+            event: String::new(),
             amount: 0,
             currency: String::new(),
             method: String::new(),

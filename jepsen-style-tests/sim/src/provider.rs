@@ -150,6 +150,7 @@ impl Provider for FlakyProvider {
                     id: id.clone(),
                     state: IntentState::RequiresConfirmation,
                     booking: new.booking.clone(),
+                    event: new.event.clone(),
                     amount: new.amount,
                     currency: new.currency.clone(),
                     method: new.method.clone(),

@@ -365,6 +365,7 @@ impl WireOrder {
         Ok(Intent {
             state,
             booking: self.booking().unwrap_or_default().to_owned(),
+            event: String::new(),
             amount: unit.map(|unit| unit.amount.minor()).unwrap_or_default(),
             currency: unit.map(|unit| unit.amount.currency_code.clone()).unwrap_or_default(),
             method: METHOD.to_owned(),

@@ -146,6 +146,7 @@ impl PaymentIntent {
         Ok(Intent {
             state,
             booking: meta(BOOKING),
+            event: meta(EVENT),
             method: meta(METHOD),
             request: meta(REQUEST),
             fingerprint: meta(FINGERPRINT),

@@ -15,7 +15,6 @@ use api_base::time;
 use api_http::reply;
 use axum::http::StatusCode;
 use axum::response::Response;
-use rowlock_client::restores::MoneyKind;
 use rowlock_client::types::EventId;
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -73,12 +72,11 @@ struct UnmatchedRow {
 impl UnmatchedRow {
     fn of(money: &UnmatchedMoney) -> Self {
         let entry = &money.entry;
-        let is_charge = entry.kind == MoneyKind::Charge;
         Self {
-            kind: entry.kind.as_str(),
+            kind: money.kind().as_str(),
             resolved: entry.state.is_settled(),
             event_id: money.event.to_string(),
-            reference: if is_charge { entry.payment.clone() } else { entry.reference.clone() },
+            reference: money.provider_id().to_owned(),
             currency: entry.currency.clone(),
             amount: Amount::signed(money.difference(), &entry.currency),
         }
@@ -448,7 +446,7 @@ pub(crate) async fn report(call: Call<Unchecked>, query: Query) -> Result<Respon
 
     // A program that adds up the rows of a file would take these for takings.
     let unmatched = if query.flag("unmatched")? || csv.is_none() {
-        Box::pin(unmatched::read(&call.app, &events, &period)).await?
+        Box::pin(unmatched::read(&call.app, &events, &period)).await
     } else {
         Some(Vec::new())
     };

@@ -10,7 +10,7 @@ use rowlock_client::key::request_key;
 use rowlock_client::moves::Handover;
 use rowlock_client::restores::LostSale;
 use rowlock_client::restores::LostSaleState::{self, Booked, Open, Refunded, Refunding, Resolved};
-use rowlock_client::types::{BookingId, ShardId};
+use rowlock_client::types::{BookingId, EventId, ShardId};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
@@ -279,4 +279,59 @@ async fn search_records_a_lost_refund_and_lists_no_payment_that_is_under_way() {
     http!(new, "bob" GET "/bookings/{paying}" => .status == "CONFIRMED");
     http!(new, "alice" GET "/bookings/{returned}" => .status == "REFUNDED");
     assert_eq!(psp.account(&returned.id()).refunded, PRICE);
+}
+
+#[tokio::test]
+async fn report_has_the_lost_sale_of_a_restored_event_after_each_restore() {
+    let (_psp, old) = Server::with_stripe(true).await;
+    let event = old.event().await;
+    let first = restore(&old).await;
+    let lost = old.buy(&event, "alice").await;
+    reconcile(&first).await;
+
+    let second = restore(&first).await;
+    reconcile(&second).await;
+
+    for server in [first, second] {
+        let payment = lost.text_at("/paymentId");
+        http!(server, "organiser" GET "/reports/treasurer?event={event}" => .unmatched[*].reference == [payment]);
+    }
+}
+
+/// Publishes a copy of `model` in its slot, since only the events of one slot compete for numbers. Each `choice` has its id.
+async fn event_in_slot_of(server: &Server, model: EventId, choice: usize) -> String {
+    let id = (1..).map(EventId).filter(|id| id.slot() == model.slot()).nth(choice).unwrap();
+    let spec = server.cluster.event(model).await.unwrap().value.spec;
+
+    server.cluster.create_event(id, spec, CLUSTER, request_key()).await.unwrap();
+    server.cluster.publish_event(id, CLUSTER, request_key()).await.unwrap();
+    id.to_string()
+}
+
+#[tokio::test]
+async fn report_never_has_the_sale_of_a_lost_event_whose_number_its_own_has_taken() {
+    let (_psp, old) = Server::with_stripe(true).await;
+    let model = old.event().await.parse().unwrap();
+    let first = restore(&old).await;
+
+    let lost_event = event_in_slot_of(&old, model, 0).await;
+    let own_event = event_in_slot_of(&first, model, 1).await;
+    let lost = old.buy(&lost_event, "alice").await;
+    let own = first.book(&own_event, "bob").await;
+    let event_of = |id: String| {
+        let locator = id.parse::<BookingId>().unwrap().locator();
+        (locator.slot(), locator.event_no())
+    };
+    assert_eq!(event_of(lost.id()), event_of(own.id()));
+
+    // The new event is older than the entry, and is in the second backup.
+    reconcile(&first).await;
+    let second = restore(&first).await;
+    reconcile(&second).await;
+
+    for server in [first, second] {
+        assert_eq!(list(&server).await[0].booking.to_string(), lost.id());
+        let path = format!("/reports/treasurer?event={own_event}");
+        http!(server, "organiser" GET "{path}" => 200, .unmatched == null, .unmatchedIncomplete == null);
+    }
 }

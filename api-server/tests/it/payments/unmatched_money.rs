@@ -310,30 +310,6 @@ async fn change_that_keeps_failing_does_not_stop_the_comparison_and_is_retried_b
 }
 
 #[tokio::test]
-async fn report_has_lost_sales_of_a_restored_event_and_not_of_one_whose_number_was_taken() {
-    use rowlock_client::restores::LostSale;
-    use rowlock_client::types::{BookingId, EventId};
-    use rowlock_proto::BookingLocator;
-
-    let (first, kept) = Server::with_event().await;
-    let server = &Server::over(first.cluster.restored().await, Arc::clone(&first.app.provider));
-    let later = server.event().await;
-
-    for (number, event) in (0..).zip([&kept, &later]) {
-        let id: EventId = event.parse().unwrap();
-        let event_no = server.cluster.event(id).await.unwrap().value.event_no;
-        let booking = BookingId::new(BookingLocator::new(id.slot(), event_no, 1).unwrap(), 7);
-
-        let mut entry = LostSale::open("pi_0", booking, PRICE, "usd", server.cluster.clock_ms());
-        entry.number = number;
-        assert!(server.cluster.put_lost_sale(None, &entry).await.unwrap());
-    }
-
-    http!(server, "organiser" GET "/reports/treasurer?event={kept}" => .unmatched len 1);
-    http!(server, "organiser" GET "/reports/treasurer?event={later}" => 200, .unmatched == null);
-}
-
-#[tokio::test]
 async fn report_has_its_totals_and_says_so_while_the_list_cannot_be_read() {
     let (server, event) = Server::with_event().await;
     server.buy(&event, "alice").await;

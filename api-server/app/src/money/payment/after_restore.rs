@@ -27,8 +27,9 @@
 use std::fmt;
 use std::time::Duration;
 
+use api_base::fault_log::Fault;
 use api_base::time;
-use api_payments::provider::{self, ActivePayment, Charge, IntentState, with_timeout};
+use api_payments::provider::{self, ActivePayment, Charge, Intent, IntentState, with_timeout};
 use api_payments::saga::{ResumeReason, attached_intent_id};
 use api_payments::traffic::Work;
 use futures_util::FutureExt as _;
@@ -55,6 +56,15 @@ use super::shares::Shares;
 use super::unmatched::{self, List};
 use crate::app::App;
 use crate::app::supervisor::supervise;
+
+const WAITING: Fault = Fault::warning(
+    "the comparison of payments waits for a server with all providers",
+    "the comparison of payments no longer waits for a provider",
+);
+const RECONCILING: Fault = Fault::warning(
+    "reconciling payments after the restore failed; retrying",
+    "reconciling payments after the restore works again",
+);
 
 /// The comparison begins this long before the restored moment, since the provider's clock may differ from the cluster's.
 const MARGIN_MS: u64 = 10 * 60 * 1_000;
@@ -218,7 +228,6 @@ pub async fn reconcile(app: &App, check_moves: CheckMoves) {
     let server = format!("api-{:08x}", rand::random::<u32>());
     let mut progress = Progress::default();
     let mut marker_name = String::new();
-    let mut has_warned_of_provider = false;
     loop {
         let turn = async {
             let mut markers = read_markers(app).await?.into_iter();
@@ -226,6 +235,8 @@ pub async fn reconcile(app: &App, check_moves: CheckMoves) {
             if let Some(consumer) = consumer_with_more_providers(app).await? {
                 return Err(Failure::MissingProvider(consumer));
             }
+            app.faults.succeeded(WAITING, "");
+
             if marker.shard != ShardId(0) {
                 app.inventory.register_consumer(ShardId(0), &marker.consumer.name, None).await?;
                 return Ok(false);
@@ -261,19 +272,19 @@ pub async fn reconcile(app: &App, check_moves: CheckMoves) {
             Ok::<_, Failure>(false)
         };
         match Box::pin(turn).await {
-            Ok(true) => return,
+            Ok(true) => {
+                app.faults.succeeded(WAITING, "");
+                app.faults.succeeded(RECONCILING, "");
+                return;
+            }
             Ok(false) => continue,
             // Another server has the lease, or the cluster does not serve yet.
             Err(Failure::Cluster(error)) => {
                 tracing::debug!(%error, "payment reconciliation after the restore is delayed; retrying");
             }
-            Err(Failure::MissingProvider(_)) if has_warned_of_provider => {}
-            Err(error @ Failure::MissingProvider(_)) => {
-                has_warned_of_provider = true;
-                tracing::warn!(%error, "the comparison of payments waits for a server with all providers");
-            }
+            Err(error @ Failure::MissingProvider(_)) => app.faults.failed(WAITING, "", error),
             Err(error) => {
-                tracing::warn!(%error, "reconciling payments after the restore failed; retrying");
+                app.faults.failed(RECONCILING, "", error);
                 // The first shard's new reconciler may reach the provider, and needs the marker's lease.
                 if !app.reconciled_shards.contains(ShardId(0)) {
                     return;
@@ -532,7 +543,7 @@ async fn compare_intent(
             }
             outcome
         }
-        found => report_lost_charge(app, listed, (booking, found), &intent.id, &charge).await?,
+        found => report_lost_charge(app, listed, (booking, found), &intent, &charge).await?,
     };
     count(app, outcome);
     Ok(outcome)
@@ -543,7 +554,7 @@ async fn report_lost_charge(
     app: &App,
     listed: &mut List,
     (id, found): (BookingId, Option<Booking>),
-    intent: &str,
+    intent: &Intent,
     charge: &Charge,
 ) -> Result<Outcome, Error> {
     let refunded = charge.refunded();
@@ -555,7 +566,7 @@ async fn report_lost_charge(
     }
 
     let left = charge.amount.saturating_sub(refunded);
-    let sale = LostSale::open(intent, id, left, &charge.currency, time::now_ms());
+    let sale = LostSale::open(&intent.id, id, left, &charge.currency, time::now_ms());
     if left == 0 {
         // The entry may be open in the backup, although its charge was refunded since.
         let known = listed.find(app, &sale).await?;
@@ -564,8 +575,9 @@ async fn report_lost_charge(
         }
         return Ok(Outcome::Agrees);
     }
-    tracing::error!(intent, booking = %id, reference = %id.reference(), amount = charge.amount, refunded,
-        currency = charge.currency, "the restore lost the sale of a charge");
+    tracing::error!(intent = intent.id, booking = %id, reference = %id.reference(), amount = charge.amount,
+        refunded, currency = charge.currency, "the restore lost the sale of a charge");
+    unmatched::charges::record_event(app, intent).await?;
     listed.add(app, sale).await?;
     Ok(Outcome::Unresolved)
 }

@@ -1,10 +1,12 @@
 //! The money of a report's events that no booking takes. It is in none of the tables, which add up the bookings.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use rowlock_client::Error;
 use rowlock_client::restores::{LostSale, LostSaleState, MoneyKind};
-use rowlock_client::types::{Event, EventId};
+use rowlock_client::types::EventId;
+use rowlock_facts::attributes::keys::lost_charge::PAID_EVENT;
+use rowlock_facts::attributes::names::LostCharge;
 
 use super::Period;
 use super::events::EventSummary;
@@ -19,6 +21,22 @@ pub struct UnmatchedMoney {
 }
 
 impl UnmatchedMoney {
+    /// Returns the kind that reports show. For an organisation, it makes no difference which shop has taken a charge.
+    pub fn kind(&self) -> MoneyKind {
+        if self.entry.kind == MoneyKind::LateCharge { MoneyKind::Charge } else { self.entry.kind }
+    }
+
+    /// Returns the provider's id of the payment, refund or dispute.
+    pub fn provider_id(&self) -> &str {
+        let entry = &self.entry;
+        match entry.kind {
+            MoneyKind::Charge => &entry.payment,
+            // An own shop's payment is stored as `ext:PROVIDER:ID`.
+            MoneyKind::LateCharge => entry.payment.splitn(3, ':').nth(2).unwrap_or_default(),
+            _ => &entry.reference,
+        }
+    }
+
     /// Returns the amount that the provider's account has more than the tables show. It is negative if that has less.
     pub fn difference(&self) -> i128 {
         let has_left = matches!(self.entry.kind, MoneyKind::Refund | MoneyKind::Dispute);
@@ -29,51 +47,42 @@ impl UnmatchedMoney {
 
 /// Returns the entries of `events` that are open, and those that a person has resolved in the period.
 ///
-/// Returns `None` if the list can't be read in time. Its shard may be down while those of the events are not.
+/// Returns `None` if the list can't be read in time. Its shards may be down while those of the events are not.
 pub async fn read(
     app: &App,
     events: &[EventSummary],
     period: &Period,
-) -> Result<Option<Vec<UnmatchedMoney>>, Error> {
+) -> Option<Vec<UnmatchedMoney>> {
     let listed = tokio::time::timeout(OPTIONAL_TIME_MAX, app.inventory.lost_sales(0)).await;
-    let Ok(Ok(mut entries)) = listed else { return Ok(None) };
+    let Ok(Ok(mut entries)) = listed else { return None };
     entries.retain(|entry| is_reported(entry, period));
 
-    // An entry's booking may be lost, but its id has the slot and the number of its event.
-    let slots = BTreeSet::from_iter(entries.iter().map(|entry| entry.booking.slot().number()));
-    let mut by_number = BTreeMap::new();
-    for event in events {
-        let slot = event.id.slot().number();
-        if slots.contains(&slot)
-            && let Some(found) = find::optional(app.inventory.event(event.id).await)?
-        {
-            by_number.insert((slot, found.value.event_no), found.value);
-        }
-    }
+    // A booking is in the slot of its event, so most entries of other events need no query.
+    let ids = BTreeSet::from_iter(events.iter().map(|event| event.id));
+    let slots = BTreeSet::from_iter(ids.iter().map(|id| id.slot().number()));
+    entries.retain(|entry| slots.contains(&entry.booking.slot().number()));
 
     let mut own = Vec::new();
     for entry in entries {
-        let number = (entry.booking.slot().number(), entry.booking.locator().event_no());
-        if let Some(event) = by_number.get(&number)
-            && Box::pin(belongs_to(app, &entry, event)).await?
-        {
-            own.push(UnmatchedMoney { event: event.id, entry });
+        let proof = tokio::time::timeout(OPTIONAL_TIME_MAX, Box::pin(event_of(app, &entry))).await;
+        let Ok(Ok(event)) = proof else { return None };
+
+        if let Some(event) = event.filter(|event| ids.contains(event)) {
+            own.push(UnmatchedMoney { event, entry });
         }
     }
-    Ok(Some(own))
+    Some(own)
 }
 
-/// True if the entry is about `event`, and not about a lost event whose number it has taken, such as another organiser's.
-async fn belongs_to(app: &App, entry: &LostSale, event: &Event) -> Result<bool, Error> {
-    if find::optional(app.inventory.booking(entry.booking).await)?.is_some() {
-        return Ok(true);
+/// Returns the event of an entry, if its booking or its provider names one.
+///
+/// The event's number in the booking's id proves nothing: after any loss of data, or in another cluster with the same
+/// provider account, another organisation's event can have that number. The whole id does, because it has a random tag.
+async fn event_of(app: &App, entry: &LostSale) -> Result<Option<EventId>, Error> {
+    match find::optional(app.inventory.booking(entry.booking).await)? {
+        Some(booking) => Ok(Some(booking.value.event)),
+        None => app.fresh_attributes(LostCharge::of(&entry.payment)).await?.get(PAID_EVENT),
     }
-
-    // Only the last restore records its events. The times exclude an event that has taken the number after an earlier one.
-    let at_restore = app.inventory.restores(event.id).await?.value.head;
-    Ok(at_restore.is_some_and(|head| head.changes > 0)
-        && event.created_ms <= entry.changed_ms
-        && event.spec.currency.eq_ignore_ascii_case(&entry.currency))
 }
 
 /// Money that was refunded, or that a booking has taken, leaves no difference.

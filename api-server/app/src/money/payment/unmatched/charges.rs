@@ -9,10 +9,14 @@
 use api_base::problem::Problem;
 use api_base::time;
 use api_payments::provider::{Charge, Dispute, Entry, Intent, IntentState, with_timeout};
-use rowlock_client::Error;
+use rowlock_client::key::request_key;
 use rowlock_client::restores::LostSaleState::{Open, Refunded, Resolved};
 use rowlock_client::restores::{LostSale, MoneyKind};
-use rowlock_client::types::BookingId;
+use rowlock_client::types::{BookingId, EventId};
+use rowlock_client::{CLUSTER, Error};
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::lost_charge::PAID_EVENT;
+use rowlock_facts::attributes::names::LostCharge;
 
 use super::{List, NO_ROOM_NOTE, Source, none_if_missing, store};
 use crate::access::find;
@@ -51,6 +55,8 @@ pub(in crate::money::payment) async fn compare(
 
     let charge = none_if_missing(with_timeout(app.provider.charge_of(&intent.id)).await)?;
     let Some(charge) = charge else { return Ok(true) };
+
+    record_event(app, intent).await?;
     match known {
         Some(known) => Box::pin(update(app, &mut list, known, &charge)).await?,
         None => list.add(app, first_entry(entry, &charge, booking.is_some())).await?,
@@ -66,6 +72,18 @@ pub(in crate::money::payment) async fn list_dispute(
 ) -> Result<(), Error> {
     let Some(entry) = entry_of(intent, dispute.taken) else { return Ok(()) };
     List::default().follow(app, entry.about(MoneyKind::Dispute, &dispute.id), NO_ROOM_NOTE).await
+}
+
+/// Stores the event that the provider names for a charge, so that reports can tell whose it is without its booking.
+///
+/// Even a booking that exists may go: if a restore has lost its payment, it is collected like any expired hold.
+pub(in crate::money::payment) async fn record_event(
+    app: &App,
+    intent: &Intent,
+) -> Result<(), Error> {
+    let Ok(event) = intent.event.parse::<EventId>() else { return Ok(()) };
+    let patch = Patch::default().set(PAID_EVENT, event);
+    app.set_attributes(LostCharge::of(&intent.id), patch, CLUSTER, request_key()).await
 }
 
 /// Returns `None` if another program has made the intent.
@@ -127,6 +145,8 @@ async fn update(app: &App, list: &mut List, known: LostSale, charge: &Charge) ->
 }
 
 /// True if this cluster has an event that fits the entry's booking, whose id contains the slot and number of its event.
+///
+/// That is only a likely match, so it may decide what an operator sees, but never what an organisation does.
 async fn has_event_of(app: &App, entry: &LostSale) -> Result<bool, Error> {
     let locator = entry.booking.locator();
     let shard = app.inventory.shard_of(locator.slot());
