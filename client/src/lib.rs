@@ -66,10 +66,14 @@ pub mod checkout {
 }
 mod directory;
 pub mod engine;
+#[doc(hidden)]
+pub mod fault_log;
 mod feed;
 mod inventory;
 mod model;
 mod sales;
+#[doc(hidden)]
+pub mod timing;
 #[doc(hidden)]
 pub mod trace;
 #[doc(hidden)]
@@ -103,7 +107,7 @@ pub use {
         accounts, budgets, email_queue, operations, organisations, people, shifts, webhooks,
     },
     self::feed::{audit, consume, consumers, messages, restores, user_lists},
-    self::inventory::{blocked, shared_attributes},
+    self::inventory::{blocked, settings_history, shared_attributes},
     self::model::load_test,
     self::sales::{
         buyers, chargebacks, combined, exchange, ledger, money, moves, purchases, refunds,

@@ -13,7 +13,7 @@ use crate::transport::client::Client;
 use crate::transport::wire::{IntoWire, case, done};
 
 /// Key of the attribute with which `rowlock-api` leaves the sale of an event to the organiser's own shop.
-pub const SOLD_BY_API: &str = "sold-by-api";
+pub const SOLD_BY_API: &str = rowlock_types::attributes::SOLD_BY_API;
 
 impl Client {
     commands! {

@@ -7,6 +7,7 @@ pub mod blocked;
 mod events;
 pub mod life;
 pub mod seat_map;
+pub mod settings_history;
 #[doc(hidden)]
 pub mod shared_attributes;
 pub mod terms;

@@ -2,10 +2,13 @@
 //! complete and unchanged.
 
 use rowlock_client::audit::Until;
+use rowlock_client::types::EventId;
+use rowlock_cluster_admin::diagnosis::printable;
 use rowlock_cluster_backup::time::{from_ms, shown};
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::table::{or_dash, row, table};
 use rowlock_cluster_feeds::as_of::{self, PastState};
+use rowlock_cluster_feeds::audit::settings::{self, Settings};
 use rowlock_cluster_feeds::audit::{self, Verified, Which};
 
 use crate::cmd::output::Output;
@@ -24,6 +27,11 @@ enum Verb {
         which: Which,
         #[command(flatten)]
         moment: Moment,
+    },
+    /// Show who has changed an event's prices and settings, with the old and new values.
+    Settings {
+        /// The event's id.
+        event: EventId,
     },
     /// Compute the hash over an event's changes and compare it with the cluster's.
     Verify(Which),
@@ -58,6 +66,10 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
             }
             None => (which, true),
         },
+        Verb::Settings { event } => {
+            output.show(&settings::read(context, event).await?, text_of_settings)?;
+            return Ok(true);
+        }
         Verb::Verify(which) => (which, false),
     };
     let verified = audit::verify(context, &which, has_trail).await?;
@@ -66,7 +78,7 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
 }
 
 fn text(verified: &Verified) -> String {
-    let Verified { head, looked_at, matches, unchecked, trail } = verified;
+    let Verified { head, looked_at, matches, unchecked, trail, dropped_edits } = verified;
     let is = if *matches { "matches the cluster's" } else { "DOES NOT MATCH THE CLUSTER'S" };
     let mut summary = format!(
         "head {} at revision {} over {} changes {is}; {looked_at} changes of the shard were read",
@@ -81,11 +93,38 @@ fn text(verified: &Verified) -> String {
     if trail.is_empty() {
         return summary;
     }
+
     let rows = trail.iter().map(|line| {
-        row![line.revision, shown(from_ms(line.time_ms)), line.principal, line.command, line.change]
+        let (command, change) = (printable(&line.command), printable(&line.change));
+        row![line.revision, shown(from_ms(line.time_ms)), line.principal, command, change]
     });
     let head = ["REVISION", "TIME", "PRINCIPAL", "COMMAND", "CHANGE"];
-    format!("{}\n\n{summary}", table(&head, rows))
+
+    // The table pads every row to the longest sentence, which can list thousands of seats.
+    let table = table(&head, rows);
+    let lines: Vec<&str> = table.lines().map(str::trim_end).collect();
+    format!("{}\n\n{summary}{}", lines.join("\n"), note_on_dropped(*dropped_edits))
+}
+
+fn text_of_settings(settings: &Settings) -> String {
+    if settings.changes.is_empty() {
+        return "no change of the event's settings is recorded; the record needs cluster version 5"
+            .to_owned();
+    }
+
+    let rows = settings.changes.iter().map(|line| {
+        let [old, new] = [&line.old, &line.new].map(|value| printable(&or_dash(value.as_ref())));
+        row![shown(from_ms(line.time_ms)), line.principal, printable(&line.setting), old, new]
+    });
+    table(&["TIME", "PRINCIPAL", "SETTING", "OLD", "NEW"], rows)
+        + &note_on_dropped(settings.dropped)
+}
+
+fn note_on_dropped(edits: u64) -> String {
+    match edits {
+        0 => String::new(),
+        _ => format!("\nthe cluster no longer has the values of the event's first {edits} edits"),
+    }
 }
 
 fn text_of_past(was: &PastState) -> String {

@@ -1,5 +1,9 @@
 //! An archive of the change feeds, and audits that read it.
 
+use rowlock_client::Principal;
+use rowlock_client::key::request_key;
+use rowlock_client::subject::user_id;
+
 use crate::support::SELL_OUT;
 use crate::support::playground::Playground;
 use crate::support::sale::make_events;
@@ -31,4 +35,35 @@ async fn archive_stores_the_feeds_and_serves_audits() {
     assert_eq!(shown["state"], "Published");
 
     cluster.run("feed check .").exits(1).notes("holds no archive");
+}
+
+#[tokio::test]
+async fn audit_shows_old_and_new_prices_with_their_author_and_no_control_characters() {
+    let cluster = Playground::start("--nodes 1 --apis 0 --shards 1");
+    let client = cluster.client().await;
+    let event = make_events(&client, 1, 20).await[0];
+    let spec = client.event(event).await.unwrap().value.spec;
+
+    let olga = user_id("olga");
+    let seller = Principal::seller(olga);
+    for price in [1_000, 10] {
+        let prices = vec![price; spec.prices.len()];
+        client.reprice(event, prices, seller, request_key()).await.unwrap();
+    }
+    client.pause_sales(event, "storm\u{1b}[2J\u{202e}", seller, request_key()).await.unwrap();
+
+    let [old, new] = ["10.00", "0.10"].map(|price| format!("{price} {}", spec.currency));
+    for verb in ["show", "settings"] {
+        let output = cluster.run(&format!("audit {verb} {event}")).exits(0);
+        let text = &output.stdout;
+        let line = text.lines().find(|line| line.contains(&new)).expect(text);
+        assert!(line.contains(&old) && line.contains(&olga.to_string()), "{text}");
+        assert!(text.contains("storm") && !text.contains(['\u{1b}', '\u{202e}', '{']), "{text}");
+    }
+
+    let shown = cluster.json(&format!("audit show {event}"));
+    assert_eq!(shown["matches"], true);
+    let trail = shown["trail"].as_array().unwrap();
+    let line = trail.iter().rfind(|line| line["command"] == "reprice").unwrap();
+    assert!(line["change"].as_str().unwrap().contains(&format!("from {old} to {new}.")), "{line}");
 }

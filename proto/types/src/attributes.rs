@@ -1,7 +1,7 @@
 //! Descriptive data, such as a logo's address, as a small map from keys to texts. The core stores and compares the
 //! texts. Only API servers know what they mean, so a new field needs no new format.
 //!
-//! The three keys of an event that are declared here are the exception: from cluster version 5 on, rules of the core read
+//! The keys of an event that are declared here are the exception: from cluster version 5 on, rules of the core read
 //! them. Events of every release have their facts under these keys, so they need neither a record nor a migration.
 
 use std::collections::BTreeMap;
@@ -20,6 +20,8 @@ use crate::wire::{FromWire, IntoWire};
 
 /// Set if the event's tickets can't be sent to others.
 pub const TRANSFERS_OFF: &str = "transfers";
+/// Set if only the organiser's own shop sells the event online. The core reads it only for the history of settings.
+pub const SOLD_BY_API: &str = "sold-by-api";
 /// Set if the event is a date of a run. No two of those may have the same time.
 pub const RUN: &str = "run";
 /// The time that an API server has claimed for this date of a run, in milliseconds. The date can move to no other.

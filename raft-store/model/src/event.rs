@@ -5,6 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::data::{Booking, Event, EventState, Place, Retention, SeatInfo, Terms, Waitlist};
 
 impl Event {
+    pub(crate) fn set_prices(&mut self, prices: Vec<u64>) {
+        for (category, (&old, &new)) in (0..).zip(self.prices.iter().zip(&prices)) {
+            if old != new {
+                self.price_changes.push((category, old, new));
+            }
+        }
+        self.prices = prices;
+    }
+
     pub fn draft(prices: Vec<u64>, seats: Vec<usize>, seat_info: Vec<SeatInfo>) -> Self {
         Self {
             state: EventState::Draft,
@@ -14,6 +23,7 @@ impl Event {
             limit: 0,
             prices,
             seats,
+            price_changes: Vec::new(),
             seat_info,
             focus_mm: (0, 0),
             areas: Vec::new(),

@@ -175,7 +175,7 @@ impl Model {
         if prices != event.prices && in_use {
             return refuse(ErrorCode::PricesInUse);
         }
-        event.prices = prices.to_vec();
+        event.set_prices(prices.to_vec());
         Response::Done
     }
 

@@ -3,4 +3,5 @@
 
 mod analytics;
 mod archive;
+mod audit;
 mod publish;

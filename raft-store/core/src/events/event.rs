@@ -19,6 +19,7 @@ use rowlock_types::access::BookingAccess;
 use rowlock_types::attributes::Attributes;
 use rowlock_types::money::season_records::DateSeason;
 use rowlock_types::purchases::PendingChange;
+use rowlock_types::settings_history::SettingsHistory;
 use rowlock_types::terms::KeptPlaces;
 use rowlock_types::{
     AreaCounts, AreaLine, BookingTerms, EventSpec, EventState, Refusal, SYSTEM, SeatCounts,
@@ -110,6 +111,8 @@ pub struct Event {
     pub refusals_from: u64,
     /// Recent requests of organisers.
     pub requests: Requests,
+    /// The latest edits of prices and settings, bounded by `settings/mod.rs`.
+    pub(crate) settings_history: SettingsHistory,
     /// The waiting room, if there ever was one.
     pub waiting_room: Option<Box<WaitingRoom>>,
     pub lifecycle: Lifecycle,
@@ -187,6 +190,7 @@ impl Event {
             refusals: VecDeque::new(),
             refusals_from: 0,
             requests: Requests::new(),
+            settings_history: SettingsHistory::default(),
             waiting_room: None,
             lifecycle: Lifecycle::default(),
             grace_period: None,

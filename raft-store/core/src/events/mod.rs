@@ -31,6 +31,7 @@ pub(crate) mod revenue;
 pub(crate) mod risk;
 pub(crate) mod seasons;
 pub(crate) mod seat_maps;
+pub(crate) mod settings;
 pub mod terms;
 pub(crate) mod venues;
 pub(crate) mod view;

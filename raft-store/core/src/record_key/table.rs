@@ -356,6 +356,12 @@ macro_rules! record_table {
                 load: event.subscriptions.load(decode_numbered(bytes)?),
                 evict: subscriptions, event.subscriptions.bytes(),
             }
+            /// The latest edits of prices and settings.
+            140 SettingsHistory: Body {
+                save: unless_default(&event.settings_history).map(encode_value),
+                load: event.settings_history = decode(bytes)?,
+                evict: settings_history, settings::history_bytes(&event.settings_history),
+            }
             /// A pending cancellation.
             38 GracePeriod: Retained {
                 save: event.grace_period.map(codec::GracePeriodRecord::encode),

@@ -1,4 +1,4 @@
-//! Attributes: descriptive data, of which rules read only three keys. Those of events and bookings are part of their event
+//! Attributes: descriptive data, of which rules read only a few keys. Those of events and bookings are part of their event
 //! (`events/attributes.rs`), and leave memory with it. The others are read from disk on demand.
 //!
 //! The code handles these failures:

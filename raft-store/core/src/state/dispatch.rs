@@ -596,6 +596,7 @@ impl Context<'_> {
         command: &Command,
         rule: impl FnOnce(&mut Self) -> Answer,
     ) -> Answer {
+        let rule = |context: &mut Self| context.record_settings(rule);
         if command.key == RequestKey(0) {
             return rule(self);
         }

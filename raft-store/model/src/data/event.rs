@@ -25,6 +25,8 @@ pub struct Event {
     /// Price of each category, and the category of each seat.
     pub prices: Vec<u64>,
     pub seats: Vec<usize>,
+    /// Every change of a price so far: its category, the old price and the new one.
+    pub price_changes: Vec<(u32, u64, u64)>,
     /// Position of each seat. The best seats are those nearest to `focus_mm`.
     pub seat_info: Vec<SeatInfo>,
     pub focus_mm: (i32, i32),

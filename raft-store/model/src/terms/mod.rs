@@ -519,7 +519,7 @@ impl Event {
             }
             TermsRequest::Capacities(capacities) => return self.set_capacities(capacities),
             TermsRequest::RefundPolicy(refund_policy) => terms.refund_policy = refund_policy,
-            TermsRequest::Prices(prices) => self.prices = prices,
+            TermsRequest::Prices(prices) => self.set_prices(prices),
             TermsRequest::Record(record) => self.store_record(record),
             TermsRequest::Channel(channel) => {
                 match terms.channels.iter_mut().find(|it| it.name == channel.name) {

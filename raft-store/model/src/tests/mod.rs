@@ -580,6 +580,7 @@ impl Harness {
                 RealEventState::Ended => EventState::Ended,
             };
             assert_eq!((event_state, &view.spec.prices), (event.visible_state(), &event.prices));
+            assert_eq!(price_changes(&self.state, id), event.price_changes);
             let pending =
                 view.cancellation.map(|it| (it.deadline_ms - it.requested_ms, it.deadline_ms));
             assert_eq!(pending, event.grace);
@@ -618,6 +619,20 @@ impl Harness {
         accounts::compare(&self.model, &self.state);
         organisations::compare(&self.model, &self.state);
     }
+}
+
+/// Returns the changes of an event's own prices that its history of settings has.
+fn price_changes(state: &State, event: EventId) -> Vec<(u32, u64, u64)> {
+    use rowlock_types::settings_history::SettingValue::Amount;
+
+    let edits = state.settings_history(event).unwrap().edits;
+    let prices = edits.into_iter().flat_map(|edit| edit.changes).filter(|it| it.setting == "price");
+    prices
+        .map(|change| match (change.category, change.old, change.new) {
+            (Some(category), Some(Amount(old)), Some(Amount(new))) => (category, old, new),
+            other => panic!("not a change of a price: {other:?}"),
+        })
+        .collect()
 }
 
 fn lifecycle_command(event_no: usize, action: LifecycleAction) -> LifeCommand {

@@ -2,6 +2,7 @@
 
 use rowlock_proto::ids::EventId;
 use rowlock_types::TermsView;
+use rowlock_types::settings_history::SettingsHistory;
 use rowlock_types::terms::{AccessCode, Channel, ChannelView, CodeView, Promotion, PromotionView};
 
 use crate::state::State;
@@ -10,6 +11,11 @@ use crate::state::State;
 const PAGE_MAX: usize = 1_000;
 
 impl State {
+    /// Returns the latest edits of the event's prices and settings.
+    pub fn settings_history(&self, id: EventId) -> Option<SettingsHistory> {
+        Some(self.whole_event(id)?.settings_history.clone())
+    }
+
     /// Returns the event's terms, with a page of its access codes that skips the first `after` codes. The use counts
     /// may include due holds that are not retired yet.
     pub fn terms_of(&self, id: EventId, after: u32, limit: usize) -> Option<TermsView> {

@@ -29,7 +29,7 @@ use crate::events::eviction::{self, ENTRY_BYTES};
 use crate::events::imports::Imports;
 use crate::events::waiting_room::{ENTRIES_PER_BLOCK, LEFT_PER_BLOCK, PASSES_PER_BLOCK};
 use crate::events::waitlist::WAITERS_PER_BLOCK;
-use crate::events::{buyers, risk};
+use crate::events::{buyers, risk, settings};
 use crate::record_key::table::record_table;
 use crate::record_key::{EventNo, RecordKey, Residence, SEATS_PER_BLOCK};
 

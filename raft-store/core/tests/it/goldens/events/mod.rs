@@ -10,5 +10,6 @@ pub(super) mod removed_and_restored;
 pub(super) mod requests;
 pub(super) mod retention;
 pub(super) mod sale_ends;
+mod settings_history;
 pub(super) mod time_zones;
 pub(super) mod venue_corrections;

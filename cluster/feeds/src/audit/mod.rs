@@ -1,4 +1,4 @@
-//! Checks that an event's history is complete and unchanged.
+//! Checks that an event's history is complete and unchanged, and puts it into words.
 //!
 //! The cluster keeps a hash over all changes of an event. It is computed again from the feed, from the
 //! event's beginning or from a head that was saved by somebody who does not trust the cluster.
@@ -6,16 +6,22 @@
 //! A restored cluster has no changes from before its backup, but it has each event's head at the restore. The check
 //! begins there, unless an archive of the old cluster has the earlier changes; the result says what was left out.
 
+mod sentences;
+pub mod settings;
+mod words;
+
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
 use rowlock_client::audit::{AuditHead, Chain};
 use rowlock_client::restores::Restores;
+use rowlock_client::settings_history::SettingsHistory;
 use rowlock_client::types::{Change, EventId};
 use rowlock_client::{Client, WatchError};
 use rowlock_cluster_base::context::Context;
 use serde::{Deserialize, Serialize};
 
+pub use self::words::Words;
 use crate::archive::Archive;
 
 #[derive(Clone, Debug, clap::Args)]
@@ -53,6 +59,8 @@ pub struct Verified {
     /// Changes of the event from before a restore that were not available, and so were not checked.
     pub unchecked: u64,
     pub trail: Vec<Line>,
+    /// Number of old edits whose values the cluster no longer has. It is 0 without a trail.
+    pub dropped_edits: u64,
 }
 
 #[derive(Debug, Serialize)]
@@ -63,6 +71,7 @@ pub struct Line {
     pub principal: String,
     pub command: String,
     pub(crate) key: String,
+    /// Sentences for people, with the old and new values of settings.
     pub change: String,
 }
 
@@ -99,7 +108,9 @@ async fn follow(client: &Client, which: &Which, shown: bool) -> anyhow::Result<V
         client.audit_head(event).await.context("read the event's audit head")?.value;
     let restores = client.restores(event).await.context("read the event's restore history")?.value;
     let chain = Chain::from(event, event_no, from.unwrap_or_default());
-    let (trail, shard) = (shown.then(Vec::new), client.shard_of(event.slot()));
+    let shard = client.shard_of(event.slot());
+    // The settings are read after the head, so that they cover every change up to it.
+    let trail = if shown { Some(Trail::begin(client, event).await?) } else { None };
     let mut walk = Walk {
         event,
         event_no,
@@ -155,7 +166,8 @@ async fn follow(client: &Client, which: &Which, shown: bool) -> anyhow::Result<V
     let matches = walk.is_linked && (head, changes) == (expected.head, expected.changes);
     let head = SavedHead { event: event.to_string(), head: hex::encode(head), changes, revision };
     let Walk { looked_at, unchecked, trail, .. } = walk;
-    Ok(Verified { head, looked_at, matches, unchecked, trail: trail.unwrap_or_default() })
+    let (trail, dropped_edits) = trail.map(|it| (it.lines, it.history.dropped)).unwrap_or_default();
+    Ok(Verified { head, looked_at, matches, unchecked, trail, dropped_edits })
 }
 
 /// An event's chain, computed across the restores of its shard.
@@ -168,7 +180,7 @@ struct Walk {
     unchecked: u64,
     /// False if the changes before the last restore contradict the head that it recorded.
     is_linked: bool,
-    trail: Option<Vec<Line>>,
+    trail: Option<Trail>,
 }
 
 impl Walk {
@@ -202,7 +214,7 @@ impl Walk {
         if self.chain.take(change)?
             && let Some(trail) = &mut self.trail
         {
-            trail.push(line(change));
+            trail.add(change);
         }
         self.looked_at += 1;
         self.cross_restore();
@@ -230,15 +242,35 @@ impl Walk {
     }
 }
 
-fn line(change: &Change) -> Line {
-    let key = change.key.map(|key| hex::encode(key.to_bytes()));
-    Line {
-        revision: change.revision,
-        index: change.index,
-        time_ms: change.time_ms,
-        principal: change.principal.map(|user| user.to_string()).unwrap_or_default(),
-        command: change.command.clone(),
-        key: key.unwrap_or_default(),
-        change: format!("{:?}", change.kind),
+/// The changes of an event in words.
+struct Trail {
+    words: Words,
+    history: SettingsHistory,
+    lines: Vec<Line>,
+}
+
+impl Trail {
+    async fn begin(client: &Client, event: EventId) -> anyhow::Result<Self> {
+        let (words, history) = settings::read_with_words(client, event).await?;
+        Ok(Self { words, history, lines: Vec::new() })
+    }
+
+    fn add(&mut self, change: &Change) {
+        let edit = self.history.edits.iter().find(|edit| edit.revision == change.revision);
+        let settings = edit.into_iter().flat_map(|edit| &edit.changes);
+
+        let mut sentences = vec![self.words.sentence(change)];
+        sentences.extend(settings.map(|setting| self.words.setting_sentence(setting)));
+
+        let key = change.key.map(|key| hex::encode(key.to_bytes()));
+        self.lines.push(Line {
+            revision: change.revision,
+            index: change.index,
+            time_ms: change.time_ms,
+            principal: change.principal.map(|user| user.to_string()).unwrap_or_default(),
+            command: change.command.clone(),
+            key: key.unwrap_or_default(),
+            change: sentences.join(" "),
+        });
     }
 }
