@@ -94,7 +94,8 @@ fn editable(route: &Declaration) -> Option<Editable> {
         },
         ("PATCH", "/organisations/{organisationId}") => Editable {
             writes_back: true,
-            ..partial(path, &["name", "legalName", "address", "taxId", "email", "termsUrl", "language", "keepCodes"])
+            ..partial(path, &["name", "legalName", "address", "taxId", "email", "termsUrl", "language", "keepCodes",
+                "minGraceSeconds"])
         },
         ("PATCH", "/organisations/{organisationId}/webhooks/{webhookId}") => Editable {
             writes_back: true,

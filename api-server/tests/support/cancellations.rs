@@ -1,9 +1,10 @@
 //! An event with sales, ready to be cancelled.
 
 use axum::http::Method;
-use serde_json::Value;
+use rowlock_client::organisations::MemberRole;
+use serde_json::{Value, json};
 
-use crate::harness::{Reply, Server};
+use crate::harness::{Reply, Server, venue_body};
 
 /// An event with one paid booking.
 pub(crate) struct Sale {
@@ -50,5 +51,34 @@ impl Sale {
     pub(crate) async fn until_index_shows(&self, status: &str) {
         let shows = |found: &Reply| found.text.contains(&format!(r#""status":"{status}""#));
         self.server.until_as("/events", "organiser", shows).await;
+    }
+}
+
+/// An event of an organisation, whose owner is Olga and whose manager is Max.
+pub(crate) struct Theatre {
+    pub(crate) server: Server,
+    /// The organisation's path.
+    pub(crate) organisation: String,
+    pub(crate) event: String,
+}
+
+impl Theatre {
+    pub(crate) async fn with_minimum(seconds: u64) -> Self {
+        let server = Server::new();
+        let owner = (server.add_user("olga").await, MemberRole::Owner);
+        let manager = (server.add_user("max").await, MemberRole::Manager);
+        let id = server.cluster.add_organisation(7, &[owner, manager]).await.to_string();
+
+        let venue = http!(server, "olga" POST "/venues" {..venue_body(), "organisationId": id});
+        let changes = json!({"organisationId": id});
+        let event = server.event_by("olga", venue.text_at("/id"), changes).await;
+
+        let theatre = Self { server, organisation: format!("/organisations/{id}"), event };
+        theatre.set_minimum(seconds).await;
+        theatre
+    }
+
+    pub(crate) async fn set_minimum(&self, seconds: u64) -> Reply {
+        http!(self.server, "olga" PATCH (self.organisation) {"minGraceSeconds": seconds} => 200)
     }
 }

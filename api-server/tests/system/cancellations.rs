@@ -2,7 +2,7 @@
 
 use crate::browser::{Browser, Screen};
 use crate::harness::Server;
-use crate::support::cancellations::Sale;
+use crate::support::cancellations::{Sale, Theatre};
 
 async fn open_desk(sale: &Sale, screen: Screen) -> Browser {
     let mut page = Browser::at_desk(&sale.server, screen).await;
@@ -68,4 +68,37 @@ async fn desk_says_that_cancelling_without_a_grace_period_is_final() {
     page.click("Cancel the event and refund").await;
     page.see("Cancelled").await;
     assert_eq!(sale.booking_status().await, "REFUNDED");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn owner_sets_a_minimum_and_the_desk_offers_nothing_shorter() {
+    let Theatre { server, organisation, event } = Theatre::with_minimum(0).await;
+    let (url, token) = (server.serve().await, server.token_of("olga"));
+    let mut page = Browser::start(Screen::Desktop).await;
+    page.open(&format!("{url}/desk/#token={token}")).await;
+    page.see("Events").await;
+
+    page.run("location.hash = '#/team'").await;
+    page.fill("Minimum time to take a cancellation back", "1 hour").await;
+    page.click("Save").await;
+    server.until_as(&organisation, "olga", |it| it.at("/minGraceSeconds") == 3_600).await;
+
+    page.run(&format!("location.hash = '#/events/{event}'")).await;
+    page.click("Cancel the event").await;
+    page.see("Your organisation requires at least 1 hour.").await;
+    let choices = "[...document.querySelectorAll('dialog option')].map((it) => it.text).join()";
+    assert_eq!(page.run(choices).await, "1 hour,24 hours");
+    page.check("cancel-minimum").await;
+    page.fill("Time to take it back", "24 hours").await;
+    page.click("Cancel the event and refund").await;
+
+    page.click("Cancel now").await;
+    page.see("You can skip the rest from").await;
+    http!(server, "olga" GET "/events/{event}" => .status == "PAUSED");
+
+    server.cluster.advance(3_601_000);
+    page.click("Cancel now").await;
+    page.see("This is final").await;
+    page.click("Cancel the event and refund").await;
+    page.see("Cancelled").await;
 }

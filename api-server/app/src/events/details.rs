@@ -17,7 +17,7 @@ use super::clashes::{Clash, HallTime};
 use super::code_dates::MovedEnd;
 use super::drafts::Draft;
 use super::edit::Edit;
-use super::lifecycle;
+use super::minimum_grace::GRACE_SECONDS_MAX;
 use crate::access::max_age::Reads;
 use crate::access::sold_by::{self, SoldBy};
 use crate::access::{self, Permission, find};
@@ -337,7 +337,7 @@ async fn for_manager(
 ) -> Result<Answered<ManagerDetails>, Problem> {
     let event = &found.value;
     let prices = named_prices(&event.spec, &*app.layout_of(event).await?);
-    let grace_seconds_max = is_current.then_some(lifecycle::GRACE_SECONDS_MAX);
+    let grace_seconds_max = is_current.then_some(GRACE_SECONDS_MAX);
     let sold_by = sold_by::shown(app, event.id).await;
     let clashes = match HallTime::of(event).filter(|_| is_current) {
         Some(time) => Box::pin(time.clashes(app, &[])).await,

@@ -1,21 +1,20 @@
 //! The lifecycle of an event: publishing, pausing, ending and cancelling its sale, and its times.
 
 use api_base::problem::Problem;
-use rowlock_client::Position;
-use rowlock_client::life::CANCELLATION_GRACE_MS_MAX;
-use rowlock_client::types::{Event, EventId};
+use api_base::time;
+use rowlock_client::types::{Event, EventId, EventState};
+use rowlock_client::{Answered, Position};
 use serde::{Deserialize, Deserializer};
 use sha2::{Digest as _, Sha256};
 use utoipa::ToSchema;
 
 use super::managed::position_of;
+use super::minimum_grace::MinimumGrace;
 use super::sale_end::SetSaleEnd;
 use super::season_rules::foresee_sale_end;
 use crate::app::Call;
 use crate::fields::{REASON_BYTES_MAX, check_text, parse_time, parse_time_or_zero};
 use crate::operations::{self, Origin};
-
-pub const GRACE_SECONDS_MAX: u64 = CANCELLATION_GRACE_MS_MAX / 1_000;
 
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -80,17 +79,75 @@ pub async fn end(call: &Call, event: EventId) -> Result<Position, Problem> {
     )
 }
 
-/// Cancels the event after a grace period of `seconds`, or at once if that is 0.
-pub async fn cancel(call: &Call, id: EventId, seconds: u64) -> Result<(), Problem> {
+/// Cancels the event after the grace period that was `asked` for, in seconds. Without one, it gets the shortest that its
+/// organisation allows. Every cancellation by a user passes here, so the minimum is enforced nowhere else.
+pub async fn cancel(
+    call: &Call,
+    found: &Answered<Event>,
+    asked: Option<u64>,
+) -> Result<(), Problem> {
     let Call { app, caller, request } = call;
-    let of_event = request.for_part(id);
-    app.recent_requests.check(&of_event, Sha256::digest(seconds.to_be_bytes()).into())?;
-    let key = request.key();
-    match seconds {
-        0 => app.inventory.cancel_event(id, caller.user, key).await?,
-        _ => app.inventory.schedule_cancellation(id, seconds * 1_000, caller.user, key).await?,
+    let event = &found.value;
+
+    // A cancelled event has nothing left to protect, and the repeat of its request must succeed.
+    let minimum = match event.spec.organisation.filter(|_| event.state != EventState::Cancelled) {
+        Some(organisation) => MinimumGrace::read(app, organisation, found.at).await?,
+        None => MinimumGrace::default(),
+    };
+    let grace = grace_period(found, asked, minimum)?;
+
+    let fingerprint = Sha256::digest(asked.unwrap_or(0).to_be_bytes()).into();
+    app.recent_requests.check(&request.for_part(event.id), fingerprint)?;
+
+    let (id, user, key) = (event.id, caller.user, request.key());
+    match grace {
+        Grace::Running => return Ok(()),
+        Grace::Seconds(0) => app.inventory.cancel_event(id, user, key).await?,
+        Grace::Seconds(seconds) => {
+            app.inventory.schedule_cancellation(id, seconds * 1_000, user, key).await?
+        }
     };
     Ok(())
+}
+
+enum Grace {
+    /// The grace period to ask the cluster for; 0 cancels at once.
+    Seconds(u64),
+    /// The period that was asked for began before the minimum was raised. It goes on, but must not begin anew.
+    Running,
+}
+
+/// Decides the grace period of a cancellation, or refuses one that would be final before the minimum has passed.
+fn grace_period(
+    found: &Answered<Event>,
+    asked: Option<u64>,
+    minimum: MinimumGrace,
+) -> Result<Grace, Problem> {
+    let least = minimum.seconds_in_force();
+    let pending = found.value.cancellation;
+    let earliest_end_ms = pending.map(|pending| pending.requested_ms + least * 1_000);
+    let has_waited = earliest_end_ms.is_some_and(|end_ms| time::now(found.at).has_reached(end_ms));
+
+    let seconds = match asked {
+        None | Some(0) if has_waited => return Ok(Grace::Seconds(0)),
+        None => return Ok(Grace::Seconds(least)),
+        Some(seconds) if seconds >= least => return Ok(Grace::Seconds(seconds)),
+        Some(seconds) => seconds,
+    };
+    if pending.is_some_and(|pending| pending.deadline_ms == pending.requested_ms + seconds * 1_000)
+    {
+        return Ok(Grace::Running);
+    }
+
+    let mut rule = format!("must be at least {least}, the organisation's minimum");
+    if let Some(former) = minimum.former {
+        let until = time::rfc3339(former.until_ms);
+        rule += &format!("; it was lowered to {}, which applies from {until}", minimum.seconds);
+    }
+    if let Some(end_ms) = earliest_end_ms.filter(|_| seconds == 0) {
+        rule += &format!("; the grace period can't end before {}", time::rfc3339(end_ms));
+    }
+    Err(Problem::field("graceSeconds", rule))
 }
 
 pub async fn uncancel(call: &Call, event: EventId) -> Result<Position, Problem> {

@@ -11,6 +11,7 @@ pub(crate) mod late_sales;
 pub mod lifecycle;
 pub mod live;
 pub mod managed;
+pub mod minimum_grace;
 pub mod prices;
 pub mod refund_rule;
 pub(crate) mod run_times;

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 pub use self::invitations::{accept, invite, withdraw_invitation};
 pub(crate) use self::members::{check_can_leave_all, leave_all};
 pub use self::members::{remove_member, set_role};
-pub use self::settings::{Change, keeps_codes, update};
+pub use self::settings::{Change, Settings, keeps_codes, update};
 use crate::access::{self, find};
 use crate::app::{App, Call};
 use crate::auth::person::check_name;

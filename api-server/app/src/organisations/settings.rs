@@ -1,17 +1,18 @@
-//! Changes an organisation's name, legal details, language and `keepCodes`. Each has a command of its own, so they are
-//! one operation.
+//! Changes an organisation's name, legal details, language, `keepCodes` and minimum grace period. Each has a command of
+//! its own, so they are one operation.
 
 use api_base::i18n::Language;
 use api_base::problem::Problem;
 use rowlock_client::Principal;
 use rowlock_client::organisations::{Legal, OrganisationOrder};
-use rowlock_client::types::OrganisationId;
+use rowlock_client::types::{OrganisationId, Position};
 use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::organisation::KEEP_CODES;
 use serde::{Deserialize, Serialize};
 
 use super::{ManagedOrganisation, Mandate, check_organisation_name};
 use crate::app::{App, Call};
+use crate::events::minimum_grace::{self, MinimumGrace};
 use crate::operations::{self, Origin, Run, ShortChange, Subject};
 
 /// A change of an organisation's settings. `None` keeps a setting as it is.
@@ -22,6 +23,23 @@ pub struct Change {
     pub legal: Legal,
     pub language: Option<String>,
     pub keep_codes: Option<bool>,
+    pub min_grace_seconds: Option<u64>,
+}
+
+/// The settings that are stored beside an organisation's record.
+#[derive(Debug)]
+pub struct Settings {
+    pub keep_codes: bool,
+    pub minimum_grace: MinimumGrace,
+}
+
+impl Settings {
+    /// `at` is the position at which the organisation was read.
+    pub async fn read(app: &App, id: OrganisationId, at: Position) -> Result<Self, Problem> {
+        let attributes = app.fresh_attributes(id).await?;
+        let minimum_grace = MinimumGrace::of(&attributes, at)?;
+        Ok(Self { keep_codes: attributes.has(KEEP_CODES), minimum_grace })
+    }
 }
 
 pub async fn update(
@@ -29,7 +47,7 @@ pub async fn update(
     found: ManagedOrganisation,
     change: Change,
 ) -> Result<ManagedOrganisation, Problem> {
-    let Change { name, legal, language, keep_codes } = change;
+    let Change { name, legal, language, keep_codes, min_grace_seconds } = change;
 
     let is_known = |tag: &str| tag.is_empty() || Language::ALL.iter().any(|it| it.tag() == tag);
     if !language.as_deref().is_none_or(is_known) {
@@ -39,10 +57,14 @@ pub async fn update(
     if let Some(name) = &name {
         check_organisation_name(name)?;
     }
+    if let Some(seconds) = min_grace_seconds {
+        minimum_grace::check(&call.app, found.organisation.id, seconds).await?;
+    }
 
     let legal = (legal != found.organisation.legal).then_some(NewLegal(legal));
     let language = language.filter(|tag| *tag != found.organisation.language);
-    let goal = UpdateOrganisation { mandate: found.mandate(), name, legal, language, keep_codes };
+    let mandate = found.mandate();
+    let goal = UpdateOrganisation { mandate, name, legal, language, keep_codes, min_grace_seconds };
     operations::perform(&call.app, Origin::of(call), goal).await?;
     found.read_again(&call.app).await
 }
@@ -58,6 +80,7 @@ pub(crate) struct UpdateOrganisation {
     legal: Option<NewLegal>,
     language: Option<String>,
     keep_codes: Option<bool>,
+    min_grace_seconds: Option<u64>,
 }
 
 #[derive(Debug, Deserialize, Serialize)]
@@ -112,6 +135,9 @@ impl ShortChange for UpdateOrganisation {
         {
             let patch = Patch::default().set_flag(KEEP_CODES, keeps);
             app.set_attributes(id, patch, principal, request.step_key()).await?;
+        }
+        if let Some(seconds) = self.min_grace_seconds {
+            minimum_grace::set(run, id, seconds, principal).await?;
         }
         Ok(())
     }

@@ -1,7 +1,8 @@
 //! Cancelling an event, at once or with a grace period in which the cancellation can be taken back.
 
 use api_app::app::Call;
-use api_app::events::lifecycle::{self, GRACE_SECONDS_MAX};
+use api_app::events::lifecycle;
+use api_app::events::minimum_grace::GRACE_SECONDS_MAX;
 use api_base::problem::Problem;
 use api_http::Json;
 use api_http::incoming::Incoming;
@@ -25,16 +26,16 @@ endpoints! {
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct NewCancellation {
-    /// Seconds in which the cancellation can be taken back. Without it, or with 0, the event is
-    /// cancelled at once.
+    /// Seconds in which the cancellation can be taken back. With 0, the event is cancelled at once. It can't be
+    /// less than the organisation's `minGraceSeconds`, which is also the default.
     #[schema(maximum = 86400)]
     grace_seconds: Option<u64>,
 }
 
-/// The grace period that a request asks for; 0 if it asks for none.
+/// The grace period that a request asks for, if any.
 ///
-/// A cancellation without one is final, so a request is refused unless all of it is understood.
-pub(crate) struct GraceSeconds(u64);
+/// A cancellation without one may be final, so a request is refused unless all of it is understood.
+pub(crate) struct GraceSeconds(Option<u64>);
 
 impl Input for GraceSeconds {
     async fn read(incoming: &mut Incoming) -> Result<Self, Problem> {
@@ -48,8 +49,8 @@ impl Input for GraceSeconds {
         let body = Option::<Json<Option<NewCancellation>>>::read(incoming).await?;
         let cancellation = body.and_then(|body| body.value);
 
-        match cancellation.and_then(|it| it.grace_seconds).unwrap_or(0) {
-            seconds @ 0..=GRACE_SECONDS_MAX => Ok(Self(seconds)),
+        match cancellation.and_then(|it| it.grace_seconds) {
+            seconds @ (None | Some(0..=GRACE_SECONDS_MAX)) => Ok(Self(seconds)),
             _ => Err(Problem::field("graceSeconds", format!("must be 0 to {GRACE_SECONDS_MAX}"))),
         }
     }
@@ -59,7 +60,8 @@ impl Input for GraceSeconds {
 ///
 /// Holds are released, and everybody who paid gets a refund. With `graceSeconds`, only the sale
 /// stops at once: the event is `PAUSED`, and the rest waits, so that the cancellation can be taken
-/// back. A request without it cancels for good, also during a grace period. A request with
+/// back. A request without it cancels for good, also during a grace period, unless the
+/// organisation has a `minGraceSeconds`: no cancellation is final before that has passed. A request with
 /// any other field, with a query, or with a body that is not JSON is refused, and cancels nothing.
 #[utoipa::path(post, path = "/events/{eventId}/cancel", tag = "events", request_body = Option<NewCancellation>,
     responses((status = 200, description = "The event", body = EventView),
@@ -71,7 +73,7 @@ pub(crate) async fn cancel(
     event: Answered<Event>,
     GraceSeconds(seconds): GraceSeconds,
 ) -> Result<Response, Problem> {
-    lifecycle::cancel(&call, event.value.id, seconds).await?;
+    lifecycle::cancel(&call, &event, seconds).await?;
     event_response(&call.app, event.value.id, StatusCode::OK).await
 }
 

@@ -5,7 +5,7 @@ use api_app::app::{App, Call};
 use api_app::auth::person::check_email;
 use api_app::fields;
 use api_app::identity::caller::Caller;
-use api_app::organisations::{self, ManagedOrganisation, authors, role_name};
+use api_app::organisations::{self, ManagedOrganisation, Settings, authors, role_name};
 use api_app::tickets::people::PersonView;
 use api_base::problem::Problem;
 use api_base::query::Query;
@@ -16,7 +16,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use futures_util::stream::{self, StreamExt};
 use rowlock_client::organisations::{GrantKind, Invitation, Legal, MemberRole, Organisation};
-use rowlock_client::types::UserId;
+use rowlock_client::types::{Position, UserId};
 use rowlock_client::{Answered, subject};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -83,6 +83,10 @@ pub(crate) struct OrganisationPatch {
     /// If true, desk sales keep their ticket codes when the buyer's email address is corrected, unless that request says
     /// otherwise. Whoever got the tickets at the old address can then still use them. It is false at first.
     keep_codes: Option<bool>,
+    /// The shortest grace period with which an event can be cancelled. It is 0 at first. A higher value applies at once,
+    /// and a lower one after the former minimum has passed.
+    #[schema(maximum = 86400)]
+    min_grace_seconds: Option<u64>,
 }
 
 impl OrganisationPatch {
@@ -145,6 +149,14 @@ pub(crate) struct OrganisationView {
     /// The default of `keepCodes` for corrections of desk sales. Only in answers to GET and PATCH of one organisation.
     #[serde(skip_serializing_if = "Option::is_none")]
     keep_codes: Option<bool>,
+    /// The shortest grace period of a cancellation. Only in answers to GET and PATCH of one organisation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    min_grace_seconds: Option<u64>,
+    /// After `minGraceSeconds` was lowered: the minimum that applies in its place until `formerMinGraceEndsAt`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    former_min_grace_seconds: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    former_min_grace_ends_at: Option<String>,
 }
 
 impl OrganisationView {
@@ -162,12 +174,22 @@ impl OrganisationView {
             language: it.language.clone(),
             role: it.role_of(caller.user).map(role_name),
             keep_codes: None,
+            min_grace_seconds: None,
+            former_min_grace_seconds: None,
+            former_min_grace_ends_at: None,
         }
     }
 
-    async fn with_settings(call: &Call, it: &Organisation) -> Result<Self, Problem> {
-        let keep_codes = Some(organisations::keeps_codes(&call.app, it.id).await?);
-        Ok(Self { keep_codes, ..Self::of(it, &call.caller) })
+    async fn with_settings(call: &Call, it: &Organisation, at: Position) -> Result<Self, Problem> {
+        let Settings { keep_codes, minimum_grace } = Settings::read(&call.app, it.id, at).await?;
+        let former = minimum_grace.former;
+        Ok(Self {
+            keep_codes: Some(keep_codes),
+            min_grace_seconds: Some(minimum_grace.seconds),
+            former_min_grace_seconds: former.map(|former| former.seconds),
+            former_min_grace_ends_at: former.map(|former| time::rfc3339(former.until_ms)),
+            ..Self::of(it, &call.caller)
+        })
     }
 }
 
@@ -235,14 +257,14 @@ pub(crate) async fn get(call: Call, found: Answered<Organisation>) -> Result<Res
     Ok(reply::json_at(
         StatusCode::OK,
         found.at,
-        &OrganisationView::with_settings(&call, &found.value).await?,
+        &OrganisationView::with_settings(&call, &found.value, found.at).await?,
     ))
 }
 
 /// Change an organisation.
 ///
-/// Changes its name, the legal details on its receipts, or the language of its emails and documents. Receipts that were
-/// already issued don't change.
+/// Changes its name, the legal details on its receipts, the language of its emails and documents, or its settings.
+/// Receipts that were already issued don't change.
 #[utoipa::path(patch, path = "/organisations/{organisationId}", tag = "organisations",
     request_body = OrganisationPatch,
     responses((status = 200, description = "The organisation", body = OrganisationView)))]
@@ -258,10 +280,11 @@ pub(crate) async fn update(
         legal,
         language: patch.language,
         keep_codes: patch.keep_codes,
+        min_grace_seconds: patch.min_grace_seconds,
     };
 
     let now = organisations::update(&call, found, change).await?;
-    let view = OrganisationView::with_settings(&call, &now.organisation).await?;
+    let view = OrganisationView::with_settings(&call, &now.organisation, now.at).await?;
     Ok(reply::json_at(StatusCode::OK, now.at, &view))
 }
 

@@ -5,15 +5,11 @@ import { el } from "../shared/dom.js";
 import { count, money, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { ask, doing, field, say, select } from "../shared/ui.js";
+import { minimumOf, periodChoices, periodWords } from "./grace-periods.js";
 import { whoIsTold } from "./who-is-told.js";
 
-/** Grace periods in seconds. The first is the default. */
-const GRACE_PERIODS = [
-  [900, t("15 minutes")],
-  [3_600, t("1 hour")],
-  [86_400, t("24 hours")],
-  [0, t("None: cancel now")],
-];
+/** The grace period that the desk proposes, in seconds. */
+const PROPOSED_SECONDS = 900;
 /** Seconds between two checks whether a colleague has ended the grace period. */
 const CHECK_SECONDS = 5;
 
@@ -29,14 +25,16 @@ async function consequences(event) {
 
 /** Cancels the event, and reports what the server did. */
 async function cancel(event, graceSeconds) {
-  const { pendingCancellation } = await api.post(`/events/${event.id}/cancel`, graceSeconds > 0 ? { graceSeconds } : null);
+  const { pendingCancellation } = await api.post(`/events/${event.id}/cancel`, { graceSeconds });
   say(pendingCancellation ? t("Sales are stopped. You can still take the cancellation back.") : t("The event is cancelled."));
 }
 
 export const cancelButton = (event, reload) =>
   doing(t("Cancel the event"), async () => {
-    const lines = await consequences(event);
-    const grace = select({}, GRACE_PERIODS);
+    const [lines, minimum] = await Promise.all([consequences(event), minimumOf(event)]);
+    const periods = [...periodChoices(minimum), [0, t("None: cancel now")]].filter(([seconds]) => seconds >= minimum);
+    const grace = select({}, periods, Math.max(minimum, PROPOSED_SECONDS));
+    const hint = minimum > 0 ? t("Your organisation requires at least {0}.", periodWords(minimum)) : undefined;
     const effect = el("p", { "aria-live": "polite" });
     const explain = () => {
       const isFinal = Number(grace.value) === 0;
@@ -45,7 +43,7 @@ export const cancelButton = (event, reload) =>
     };
     grace.addEventListener("change", explain);
     explain();
-    const choice = [field(t("Time to take it back"), { as: grace }), effect];
+    const choice = [field(t("Time to take it back"), { as: grace, hint }), effect];
     const sure = await ask(t("Cancel “{0}”?", event.name), [when(event.date, event.timeZone), ...(event.runId ? [t("The other dates stay as they are.")] : []), ...lines, ...choice], { action: t("Cancel the event and refund"), danger: true, keep: t("Keep the event") });
     if (!sure) return;
     await cancel(event, Number(grace.value));
@@ -81,6 +79,19 @@ function timer(event, reload) {
   return shown;
 }
 
+/** Throws if the grace period has not yet lasted as long as the organisation requires. */
+async function requireMinimum(event) {
+  const [{ pendingCancellation: pending }, minimum] = await Promise.all([api.get(`/events/${event.id}`), minimumOf(event)]);
+  if (!pending) return;
+
+  const earliest = Date.parse(pending.requestedAt) + minimum * 1000;
+  const serverNow = Date.parse(pending.cancelsAt) - pending.timeRemaining * 1000;
+  if (minimum === 0 || serverNow >= earliest) return;
+
+  const detail = t("Your organisation requires at least {0}. You can skip the rest from {1}.", periodWords(minimum), when(new Date(earliest).toISOString(), event.timeZone));
+  throw new api.Problem(422, { detail });
+}
+
 export function graceNotice(event, reload) {
   const takeBack = doing(t("Take back"), async () => {
     await api.post(`/events/${event.id}/uncancel`);
@@ -88,6 +99,7 @@ export function graceNotice(event, reload) {
     reload();
   }, "main");
   const cancelNow = doing(t("Cancel now"), async () => {
+    await requireMinimum(event);
     const lines = [...(await consequences(event)), el("p.notice.danger", t("This is final: it can't be taken back."))];
     if (!(await ask(t("Cancel “{0}” now?", event.name), lines, { action: t("Cancel the event and refund"), danger: true, keep: t("Keep waiting") }))) return;
     await cancel(event, 0);

@@ -6,6 +6,7 @@ import { locale, t } from "../shared/texts.js";
 import { ask, doing, field, form, say, select } from "../shared/ui.js";
 import { keysCard } from "./door.js";
 import { editedValues, saveFields } from "./edits.js";
+import { minimumField } from "./grace-periods.js";
 import { LEGAL_LABELS, contactField, legalFields } from "./legal.js";
 import { reload } from "./parts.js";
 import { forget, personName } from "./who.js";
@@ -84,14 +85,15 @@ async function one(organisation, me) {
     el("div.columns", field(t("Email"), { type: "email", name: "email", required: true, autocomplete: "off" }), field(t("Role"), { as: select({ name: "role" }, ROLES, "seller") })),
   );
   const keeps = el("input", { type: "checkbox", checked: details.keepCodes });
+  const minimum = minimumField(details);
   const rename = form(
     {
       action: t("Save"),
       main: false,
       async send(values, _form, touched) {
         const trimmed = Object.fromEntries(Object.entries(values).map(([name, value]) => [name, value.trim()]));
-        const changes = { ...editedValues(trimmed, touched, details), ...(keeps.checked !== details.keepCodes && { keepCodes: keeps.checked }) };
-        await saveFields(api.patch, path, details, changes, { labels: LEGAL_LABELS });
+        const changes = { ...editedValues(trimmed, touched, details), ...(keeps.checked !== details.keepCodes && { keepCodes: keeps.checked }), ...minimum.changes() };
+        await saveFields(api.patch, path, details, changes, { labels: { ...LEGAL_LABELS, minGraceSeconds: t("Minimum time to take a cancellation back, in seconds") } });
         forget();
         say(t("Saved."));
         reload();
@@ -101,6 +103,7 @@ async function one(organisation, me) {
     contactField(details.email),
     legalFields(details),
     el("label.check", keeps, t("Tickets sold at the desk keep their codes when the email address is corrected")),
+    minimum.element,
   );
   const head = el("thead", el("tr", el("th", t("Name")), el("th", t("Role")), el("th", el("span.unseen", t("Do")))));
   return el(

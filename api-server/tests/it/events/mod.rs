@@ -5,6 +5,7 @@ mod cancellations;
 mod catalogue;
 mod interruptions;
 pub(crate) mod live;
+mod minimum_grace;
 mod multi_day;
 pub(crate) mod plan_changes;
 mod plan_previews;
