@@ -24,3 +24,6 @@ pub mod time;
 pub mod trace;
 pub mod words;
 pub mod zone_table;
+
+// The client defines these, since its own calls and loops use them too.
+pub use rowlock_client::{fault_log, timing};

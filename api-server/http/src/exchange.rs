@@ -6,17 +6,17 @@ use std::sync::Arc;
 
 use api_app::app::App;
 use api_app::telemetry::metrics::UNKNOWN;
+use api_app::telemetry::request_log::{Head, Record};
 use api_app::telemetry::traces::Traces;
 use api_app::telemetry::visits::{PageView, Visits};
 use api_base::problem::Problem;
-use api_base::time;
-use api_base::trace::{self, Trace};
+use api_base::{time, trace};
 use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::future::BoxFuture;
 use rowlock_proto::ErrorCode;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::timeout_at;
 
 use crate::cards::contains_card_number;
 use crate::incoming::{Declaration, ROUTE_TIME_MAX};
@@ -33,17 +33,13 @@ pub const CONTENT_SECURITY_POLICY: &str = "default-src 'self'; img-src 'self' ht
 #[derive(Debug)]
 pub struct Exchange<'a> {
     app: &'a App,
-    started: Instant,
-    id: HeaderValue,
-    method: &'static str,
     route: &'static Declaration,
-    trace: Option<Arc<Trace>>,
+    record: Arc<Record>,
     view: Option<PageView>,
 }
 
 impl<'a> Exchange<'a> {
     pub fn begin(app: &'a App, route: &'static Declaration, request: &Request) -> Self {
-        let started = Instant::now();
         let id = request_id(request);
         let method = method_label(request.method());
         let begin = |traces: &Traces| {
@@ -52,7 +48,9 @@ impl<'a> Exchange<'a> {
         let trace = app.traces.as_ref().and_then(begin);
         let is_counted = app.visits.is_some() && method == "GET";
         let view = is_counted.then(|| Visits::page_view(&route.path, request.uri())).flatten();
-        Self { app, started, id, method, route, trace, view }
+
+        let head = Head { id, method, route: &route.path, trace };
+        Self { app, route, record: Arc::new(Record::begin(&app.request_log, head)), view }
     }
 
     /// Awaits the response within the timeout, unless the server sheds load. Then records it and sets its headers.
@@ -68,39 +66,37 @@ impl<'a> Exchange<'a> {
             return self.end(busy.into_response());
         };
 
-        let trace = self.trace.clone();
+        let record = Arc::clone(&self.record);
         let counted = Box::pin(async move {
             let _permit = permit;
-            trace::within(trace, answering).await
+            let traced = trace::within(record.head.trace.clone(), answering);
+            let response = record.timing.clone().scope(traced).await;
+            record.work_ended(&response);
+            response
         });
         let work = RunToEnd::when(self.route.may_change(), counted);
 
-        let answered = timeout_at(self.started + ROUTE_TIME_MAX, work).await;
-        let response = answered.unwrap_or_else(|_| timeout_problem(self.method).into_response());
+        let answered = timeout_at(self.record.started + ROUTE_TIME_MAX, work).await;
+        let response =
+            answered.unwrap_or_else(|_| timeout_problem(self.record.head.method).into_response());
         self.end(response)
     }
 
     fn end(self, mut response: Response) -> Response {
-        let Self { app, started, id, method, route, trace, view } = self;
-        let (took, status) = (started.elapsed(), response.status());
-        if let Some(trace) = &trace {
+        let Self { app, route, record, view } = self;
+        let Head { id, method, trace, .. } = &record.head;
+        let (took, status) = (record.started.elapsed(), response.status());
+
+        if let Some(trace) = trace {
             trace.end(status);
         }
         if let (Some(visits), Some(view)) = (&app.visits, view) {
             visits.count(view, status, time::now_ms());
         }
-        // Never log the actual path or a body, since user input may contain secrets.
-        tracing::debug!(
-            method,
-            route = route.path,
-            status = status.as_u16(),
-            took_us = u64::try_from(took.as_micros()).unwrap_or(u64::MAX),
-            id = id.to_str().unwrap_or(""),
-            trace = trace.map(|trace| trace.id()),
-            "request"
-        );
+        record.answered(&response);
         app.metrics.record_request(method, &route.path, status.as_u16(), took);
-        set_headers(app, response.headers_mut(), id);
+
+        set_headers(app, response.headers_mut(), id.clone());
         response
     }
 }

@@ -13,6 +13,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api_base::fault_log::{Fault, FaultLog};
 use axum::Router;
 use axum::extract::ConnectInfo;
 use axum::http::Request;
@@ -27,6 +28,11 @@ use tower::Service as _;
 
 use crate::run_to_end::RunToEnd;
 use crate::slow_client::SlowClientTimeout;
+
+const ACCEPTING: Fault =
+    Fault::warning("accepting a connection failed", "accepting connections works again");
+/// Without free file descriptors, each closed connection lets one more in. So the fault ends only after this long.
+const ACCEPTING_STABLE_AFTER: Duration = Duration::from_secs(10);
 
 /// Default limit of concurrent connections.
 const CONNECTIONS_MAX: u32 = 10_000;
@@ -74,6 +80,7 @@ pub async fn serve(listener: TcpListener, router: Router, limits: Limits, stop: 
     let builder = Arc::new(connection_builder(&limits));
     let connections_max = usize::try_from(limits.connections).unwrap_or(usize::MAX);
     let permits = Arc::new(Semaphore::new(connections_max));
+    let (faults, mut last_failure) = (FaultLog::default(), None);
     loop {
         let permit = tokio::select! {
             permit = Arc::clone(&permits).acquire_owned() => permit,
@@ -87,11 +94,16 @@ pub async fn serve(listener: TcpListener, router: Router, limits: Limits, stop: 
             Ok(accepted) => accepted,
             Err(error) => {
                 // An error such as running out of file descriptors may clear up, so retry after a pause.
-                tracing::warn!(%error, "accepting a connection failed");
+                faults.failed(ACCEPTING, "", error);
+                last_failure = Some(tokio::time::Instant::now());
                 tokio::time::sleep(Duration::from_millis(100)).await;
                 continue;
             }
         };
+        if last_failure.take_if(|at| at.elapsed() >= ACCEPTING_STABLE_AFTER).is_some() {
+            faults.succeeded(ACCEPTING, "");
+        }
+
         // Each wake-up of a connection locks its token, so connections don't share one.
         let (router, builder, stop) = (router.clone(), Arc::clone(&builder), stop.child_token());
         if let Err(error) = stream.set_nodelay(true) {

@@ -13,7 +13,7 @@ const LAYERS: &[(&str, &str)] = &[
     ),
     ("raft-store", "engine raft < feed log < state < snapshot < state_machine < manual_driver store types"),
     ("node", "base < net < group < membership health < backup < monitoring < grpc < run"),
-    ("client", "model < trace < transport < directory inventory < sales < feed < engine"),
+    ("client", "model < fault_log timing trace < transport < directory inventory < sales < feed < engine"),
     ("cluster/base", "error hall_clock process reporter signals socket table units < context"),
 ];
 

@@ -13,6 +13,7 @@ pub(crate) mod job_leftovers;
 pub(crate) mod operation_runner;
 pub mod payment_quota;
 pub(crate) mod payment_state;
+mod provider_faults;
 pub(crate) mod quorum;
 pub mod restores;
 pub mod sellable;
@@ -24,6 +25,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api_base::email::{Mailer, NullMailer};
+use api_base::fault_log::FaultLog;
 use api_base::i18n::Language;
 use api_base::problem::Problem;
 use api_base::sms::SmsSender;
@@ -78,6 +80,7 @@ use crate::pictures::Pictures;
 use crate::request::{RecentRequests, Request};
 use crate::risk::Risk;
 use crate::telemetry::metrics::{Metrics, StoreMetrics};
+use crate::telemetry::request_log::RequestLog;
 use crate::telemetry::traces::Traces;
 use crate::telemetry::visits::Visits;
 use crate::tokens::Tokens;
@@ -319,6 +322,9 @@ pub struct Parts {
     pub in_flight: Arc<Semaphore>,
     pub body_budget: Arc<BodyBudget>,
     pub overload: Overload,
+    pub request_log: RequestLog,
+    /// The lasting faults of background work.
+    pub faults: FaultLog,
     stopping: CancellationToken,
 }
 
@@ -446,6 +452,8 @@ impl App {
             in_flight: Arc::new(Semaphore::new(IN_FLIGHT_MAX as usize)),
             body_budget: Arc::default(),
             overload: Overload::default(),
+            request_log: RequestLog::default(),
+            faults: FaultLog::default(),
             stopping: CancellationToken::new(),
         });
         Self { inventory, shared }

@@ -2,10 +2,16 @@
 
 use std::time::Duration;
 
+use api_base::fault_log::Fault;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::app::App;
+
+const WRITING: Fault = Fault::error(
+    "writing the search index failed; retrying",
+    "writing the search index works again",
+);
 
 /// Interval between the starts of two commits. The search lag is at most this interval plus the duration of a commit.
 const COMMIT_INTERVAL: Duration = Duration::from_millis(200);
@@ -68,15 +74,11 @@ fn merge_segments(app: &App) {
 /// Commits the index, and retries until that succeeds. Returns false if no further commit may follow.
 async fn commit(app: &App, stop: &CancellationToken) -> bool {
     let mut pause = COMMIT_INTERVAL;
-    let mut is_retry = false;
     loop {
         let committing = app.clone();
         match tokio::task::spawn_blocking(move || committing.index.commit()).await {
             Ok(Ok(())) => break,
-            Ok(Err(error)) if is_retry => {
-                tracing::debug!(%error, "writing the search index failed again")
-            }
-            Ok(Err(error)) => tracing::error!(%error, "writing the search index failed; retrying"),
+            Ok(Err(error)) => app.faults.failed(WRITING, "", error),
             // A panic has lost its batch, and a later commit would store feed positions beyond it.
             Err(error) => {
                 tracing::error!(%error, "the search index's commit task failed");
@@ -89,11 +91,8 @@ async fn commit(app: &App, stop: &CancellationToken) -> bool {
             return false;
         }
         pause = RETRY_PAUSE_MAX.min(pause * 2);
-        is_retry = true;
     }
 
-    if is_retry {
-        tracing::info!("writing the search index works again");
-    }
+    app.faults.succeeded(WRITING, "");
     true
 }

@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use api_base::fault_log::Fault;
 use futures_util::future::{join_all, try_join_all};
 use rowlock_client::terms::TermsChange;
 use rowlock_client::types::{
@@ -20,6 +21,13 @@ use tokio_util::sync::CancellationToken;
 use super::pending::Pending;
 use crate::app::App;
 use crate::app::as_indexed::as_indexed;
+
+const LOADING: Fault = Fault::warning(
+    "loading the events of a shard failed",
+    "loading the events of a shard works again",
+);
+const FOLLOWING: Fault =
+    Fault::warning("following a shard's feed failed", "following a shard's feed works again");
 
 const PAGE_EVENTS: u32 = 200;
 /// Limit of changes from before this server's start that are replayed into the idempotency cache.
@@ -43,17 +51,15 @@ pub(crate) async fn follow(app: App, shard: ShardId, stop: CancellationToken, fr
             follow_from(&app, shard, revision).await;
         }
         loop {
-            match load_shard(&app, shard).await {
-                Ok(revision) => {
-                    replay_recent_changes(&app, shard, revision).await;
-                    app.index.mark_shard_loaded(shard);
-                    app.index.advance_to(shard, revision);
-                    app.broadcasters.mark_all_dirty();
-                    follow_from(&app, shard, revision).await;
-                }
-                Err(error) => {
-                    tracing::warn!(shard = shard.0, %error, "loading the events of a shard failed")
-                }
+            let loaded = load_shard(&app, shard).await;
+            app.faults.record(LOADING, format_args!("shard {}", shard.0), &loaded);
+
+            if let Ok(revision) = loaded {
+                replay_recent_changes(&app, shard, revision).await;
+                app.index.mark_shard_loaded(shard);
+                app.index.advance_to(shard, revision);
+                app.broadcasters.mark_all_dirty();
+                follow_from(&app, shard, revision).await;
             }
             tokio::time::sleep(PAUSE).await;
         }
@@ -127,6 +133,7 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64) {
     while !app.index.needs_reload(shard) {
         match tokio::time::timeout_at(next_refresh, feed.next_shared()).await {
             Ok(Ok(batch)) => {
+                app.faults.succeeded(FOLLOWING, format_args!("shard {}", shard.0));
                 app.index.record_heartbeat(shard);
                 app.index.record_log_time(batch.changes().last().map_or(0, |it| it.time_ms));
                 app.report_index.with(shard, |it| it.observe(batch.changes()));
@@ -167,7 +174,7 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64) {
                 return;
             }
             Ok(Err(error)) => {
-                tracing::warn!(shard = shard.0, %error, "following a shard's feed failed");
+                app.faults.failed(FOLLOWING, format_args!("shard {}", shard.0), error);
                 return;
             }
             Err(_) => {}

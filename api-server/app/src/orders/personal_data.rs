@@ -5,6 +5,7 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
+use api_base::fault_log::Fault;
 use api_base::problem::Problem;
 use api_base::time;
 use api_domain::movements;
@@ -30,6 +31,11 @@ use crate::request::Request;
 use crate::seasons::holds::{self, SeasonTicket};
 use crate::seasons::records::subscription;
 use crate::tickets::friends;
+
+const EXPIRING: Fault = Fault::warning(
+    "deleting buyer details after their retention period failed",
+    "deleting buyer details after their retention period works again",
+);
 
 /// The shard of the consumer whose lease chooses the server for the daily run.
 const LEASE_SHARD: ShardId = ShardId(0);
@@ -229,17 +235,10 @@ async fn expire_on_duty(app: &App, days: u32, duties: &Duties) {
         duties.until_on_duty(LEASE_SHARD).await;
 
         let before_ms = time::now_ms().saturating_sub(u64::from(days) * DAY_MS);
-        let pause = match expire(app, before_ms, &mut done).await {
-            Ok(()) => DAY,
-            Err(problem) => {
-                tracing::warn!(
-                    code = problem.code().as_str(),
-                    "deleting buyer details after their retention period failed"
-                );
-                RETRY_AFTER
-            }
-        };
-        tokio::time::sleep(pause).await;
+        let expired = expire(app, before_ms, &mut done).await.map_err(|problem| problem.code());
+        app.faults.record(EXPIRING, "", &expired);
+
+        tokio::time::sleep(if expired.is_ok() { DAY } else { RETRY_AFTER }).await;
     }
 }
 

@@ -11,12 +11,18 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use api_base::fault_log::{Fault, FaultLog};
 use api_base::query::Query;
 use api_base::time;
 use http::{StatusCode, Uri};
 use rowlock_client::types::EventId;
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
+
+const WRITING: Fault = Fault::warning(
+    "writing to --visits-dir failed; visit counts are lost",
+    "writing to --visits-dir works again",
+);
 
 pub const HOUR_MS: u64 = 60 * 60 * 1_000;
 /// Interval between writes: a server that dies loses its counts since the last one.
@@ -141,10 +147,13 @@ pub struct PageView {
 
 /// Writes the counts every minute, and once more after `stop`.
 pub async fn write_periodically(visits: Arc<Visits>, stop: CancellationToken) {
+    let faults = FaultLog::default();
     loop {
         let stopped = tokio::time::timeout(WRITE_EVERY, stop.cancelled()).await.is_ok();
-        if let Err(error) = visits.write() {
-            tracing::warn!(%error, "writing to --visits-dir failed; visit counts are lost");
+
+        // Writing nothing would succeed, and end the fault in the log.
+        if !visits.counts.lock().unwrap_or_else(PoisonError::into_inner).is_empty() {
+            faults.record(WRITING, "", &visits.write());
         }
         if stopped {
             return;

@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
+use api_base::fault_log::{Fault, FaultLog};
 use api_base::outbound::Outbound;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -28,6 +29,9 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use super::{Invalid, SUBJECT_CHARS_MAX};
+
+const FETCHING: Fault =
+    Fault::warning("fetching an issuer's keys failed", "fetching an issuer's keys works again");
 
 const ALGORITHMS: [Algorithm; 7] = [
     Algorithm::RS256,
@@ -95,6 +99,7 @@ struct Issuer {
     /// Time of the last fetch of the keys. The lock is held during a fetch, so concurrent requests wait for its
     /// result.
     last_fetch: tokio::sync::Mutex<Option<Instant>>,
+    faults: FaultLog,
 }
 
 #[derive(Default)]
@@ -236,7 +241,12 @@ impl Issuers {
                 return Err(Error::Address(issuer.clone()));
             }
             let keys = RwLock::new(Arc::new(Keys::default()));
-            Ok(Issuer { issuer: issuer.clone(), keys, last_fetch: tokio::sync::Mutex::new(None) })
+            Ok(Issuer {
+                issuer: issuer.clone(),
+                keys,
+                last_fetch: tokio::sync::Mutex::new(None),
+                faults: FaultLog::default(),
+            })
         });
         Ok(Self { trusted: known.collect::<Result<_, _>>()?, audiences, documents })
     }
@@ -328,11 +338,10 @@ impl Issuers {
             Ok(keys) => {
                 let mut place = known.keys.write().unwrap_or_else(PoisonError::into_inner);
                 *place = Arc::new(keys);
+                known.faults.succeeded(FETCHING, &known.issuer);
             }
             // The cached keys stay valid, so that an outage of the issuer does not lock its users out.
-            Err(error) => {
-                tracing::warn!(issuer = known.issuer, error, "fetching an issuer's keys failed")
-            }
+            Err(error) => known.faults.failed(FETCHING, &known.issuer, error),
         }
         now()
     }

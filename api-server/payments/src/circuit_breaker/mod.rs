@@ -8,6 +8,7 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use api_base::fault_log::{Fault, FaultLog};
 use tokio::time::Instant;
 
 use self::failures::Failures;
@@ -21,12 +22,17 @@ use crate::traffic::Traffic;
 
 /// Timeout of each HTTP call of an operation. Shorter than the time that the saga gives a provider.
 const CALL_TIME_MAX: Duration = Duration::from_millis(7_500);
+const OUTAGE: Fault = Fault::error(
+    "the payment provider does not respond; the circuit breaker is open",
+    "the payment provider responds again",
+);
 
 #[derive(Debug)]
 pub struct CircuitBreaker {
     inner: Arc<dyn Provider>,
     breaker: Mutex<Breaker>,
     failures: Mutex<Failures>,
+    faults: FaultLog,
     started: Instant,
 }
 
@@ -36,6 +42,7 @@ impl CircuitBreaker {
             inner,
             breaker: Mutex::default(),
             failures: Mutex::default(),
+            faults: FaultLog::default(),
             started: Instant::now(),
         }
     }
@@ -58,12 +65,10 @@ impl CircuitBreaker {
             let late = || Err(Error::no_response(format!("no answer in {CALL_TIME_MAX:?}")));
             let answer = call_timeout::run(CALL_TIME_MAX, call).await.unwrap_or_else(late);
             match &answer {
-                Err(Error::NoResponse(_)) => {
+                Err(Error::NoResponse(failure)) => {
                     self.failures().record_failure(self.now());
                     if self.breaker().record_failure(self.now()) {
-                        tracing::error!(
-                            "the payment provider does not respond; the circuit breaker is open"
-                        );
+                        self.faults.failed(OUTAGE, self.inner.name(), failure);
                     }
                 }
                 Ok(_)
@@ -77,6 +82,7 @@ impl CircuitBreaker {
                 ) => {
                     self.breaker().record_success();
                     self.failures().record_success();
+                    self.faults.succeeded(OUTAGE, self.inner.name());
                 }
             }
             answer

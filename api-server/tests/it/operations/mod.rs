@@ -8,6 +8,7 @@ pub(crate) mod logs;
 mod lost_sales;
 mod metrics;
 mod progress;
+mod request_log;
 mod restores;
 mod stale_reads;
 mod traces;

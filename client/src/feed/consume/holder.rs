@@ -1,6 +1,6 @@
 //! Makes the calls of one process for one lease: takes, renews and gives back the lease, and acknowledges changes.
 
-use std::fmt::Display;
+use std::fmt::{self, Display};
 use std::future::Future;
 use std::pin::pin;
 use std::time::Duration;
@@ -11,12 +11,20 @@ use tokio::time::Instant;
 use super::turn::{Pace, Step, Turn};
 use super::waiting::POLLS_PER_LEASE;
 use super::{Consumer, Preference};
+use crate::fault_log::{Fault, FaultLog};
 use crate::model::error::Error;
 use crate::transport::client::Client;
 
 const ACKNOWLEDGE_EVERY: Duration = Duration::from_millis(500);
 const PAUSE_MIN: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
+
+/// All commands count as one fault. A process that fails to acknowledge may next succeed in taking the lease again.
+const WRITING: Fault =
+    Fault::warning("updating a consumer's lease failed", "updating a consumer's lease works again");
+/// Reads are a fault of their own, since a sealed cluster answers them and refuses the commands between them.
+const READING: Fault =
+    Fault::warning("reading a consumer's lease failed", "reading a consumer's lease works again");
 
 /// Carries out the steps that its [`Turn`] decides.
 pub(super) struct LeaseHolder<'a> {
@@ -29,6 +37,9 @@ pub(super) struct LeaseHolder<'a> {
     pub(super) turn: Turn,
     /// The last failure, if it won't pass.
     pub(super) permanent: Option<Error>,
+    faults: FaultLog,
+    /// The end of the lease, as it was last read.
+    seen_until_ms: Option<u64>,
 }
 
 impl<'a> LeaseHolder<'a> {
@@ -49,7 +60,17 @@ impl<'a> LeaseHolder<'a> {
 
         // A call that takes longer than this could cost the lease that it should renew.
         let client = client.with_call_timeout(consumer.lease / 4);
-        Self { client, shard, consumer, begin, preference, turn, permanent: None }
+        Self {
+            client,
+            shard,
+            consumer,
+            begin,
+            preference,
+            turn,
+            permanent: None,
+            faults: FaultLog::default(),
+            seen_until_ms: None,
+        }
     }
 
     /// Returns the next step while no work is under way. Only then may the lease be handed over.
@@ -119,6 +140,7 @@ impl<'a> LeaseHolder<'a> {
         let client = self.client_within_lease();
         match client.lease_consumer(self.shard, name, holder, *lease).await {
             Ok(granted) => {
+                self.log_success(WRITING);
                 let number = granted.value.lease.map_or(0, |lease| lease.number);
                 let after = granted.value.position;
                 self.turn.leased(asked, number, after);
@@ -140,19 +162,19 @@ impl<'a> LeaseHolder<'a> {
                 self.register().await;
             }
             Err(Error::Refused(refusal)) if refusal.code == ErrorCode::ConsumerLeased => {
+                self.log_success(WRITING);
                 self.turn.lost(Instant::now());
             }
-            Err(error) => {
-                self.call_failed("failed to acquire a consumer's lease", error);
-            }
+            Err(error) => self.command_failed(error),
         }
     }
 
     /// Registers the consumer. If changes are gone by then, the state is read anew.
     async fn register(&mut self) {
         let (client, consumer) = (self.client_within_lease(), self.consumer);
-        if let Err(error) = client.register_consumer(self.shard, &consumer.name, self.begin).await {
-            self.call_failed("failed to register a consumer", error);
+        match client.register_consumer(self.shard, &consumer.name, self.begin).await {
+            Ok(_) => self.log_success(WRITING),
+            Err(error) => self.command_failed(error),
         }
     }
 
@@ -163,14 +185,23 @@ impl<'a> LeaseHolder<'a> {
         let consumers = match replicas.consumers(self.shard).await {
             Ok(found) => found.value,
             Err(error) => {
-                self.say("failed to read a consumer's lease", &error);
+                self.log_failure(READING, &error);
                 return self.turn.waiting().unread(Instant::now());
             }
         };
 
+        self.log_success(READING);
+
         let consumer = consumers.iter().find(|it| it.name == *name);
         let lease = consumer.and_then(|it| it.lease.as_ref());
         self.turn.waiting().read(lease, holder, Instant::now());
+
+        // This process sends no command while another one renews the lease, so only that renewal can end the fault.
+        let until_ms = lease.map(|lease| lease.until_ms);
+        let earlier_ms = std::mem::replace(&mut self.seen_until_ms, until_ms);
+        if earlier_ms.is_some() && until_ms > earlier_ms {
+            self.log_success(WRITING);
+        }
 
         // The shard keeps no changes for a consumer until it is registered, so that can't wait for the preferred process.
         if consumer.is_none() {
@@ -183,15 +214,16 @@ impl<'a> LeaseHolder<'a> {
         let Consumer { name, holder, .. } = self.consumer;
         let client = self.client_within_lease();
         match client.acknowledge(self.shard, name, holder, lease, revision).await {
-            Ok(_) => self.turn.acknowledged(revision, Instant::now()),
+            Ok(_) => {
+                self.log_success(WRITING);
+                self.turn.acknowledged(revision, Instant::now());
+            }
             Err(Error::Refused(refusal)) => {
                 let (shard, code) = (self.shard.0, refusal.code.as_str());
                 tracing::info!(shard, consumer = name, code, "stopped following a feed");
                 self.turn.lost(Instant::now());
             }
-            Err(error) => {
-                self.call_failed("failed to acknowledge changes", error);
-            }
+            Err(error) => self.command_failed(error),
         }
     }
 
@@ -200,7 +232,7 @@ impl<'a> LeaseHolder<'a> {
         let Consumer { name, holder, .. } = self.consumer;
         match self.client.yield_consumer(self.shard, name, holder, lease).await {
             Ok(_) => tracing::info!(shard = self.shard.0, consumer = name, "released a lease"),
-            Err(error) => self.say("failed to release a consumer's lease", &error),
+            Err(error) => self.log_failure(WRITING, &error),
         }
 
         // Even a call that failed may have ended the lease.
@@ -215,14 +247,25 @@ impl<'a> LeaseHolder<'a> {
         self.step(Step::Yield).await;
     }
 
-    fn call_failed(&mut self, what: &str, error: Error) {
-        self.say(what, &error);
+    fn command_failed(&mut self, error: Error) {
+        self.log_failure(WRITING, &error);
+        // A renewal from before this failure does not show that the fault is over.
+        self.seen_until_ms = None;
+
         self.turn.unanswered(Instant::now());
         let is_refused = error.code().is_some_and(|code| code != ErrorCode::Overloaded);
         self.permanent = (is_refused || error.is_permanent()).then_some(error);
     }
 
-    pub(super) fn say(&self, what: &str, error: &dyn Display) {
-        tracing::warn!(shard = self.shard.0, consumer = self.consumer.name, %error, "{what}");
+    pub(super) fn log_failure(&self, fault: Fault, error: &dyn Display) {
+        self.faults.failed(fault, self.subject(), error);
+    }
+
+    pub(super) fn log_success(&self, fault: Fault) {
+        self.faults.succeeded(fault, self.subject());
+    }
+
+    fn subject(&self) -> impl Display {
+        fmt::from_fn(|f| write!(f, "{} in shard {}", self.consumer.name, self.shard.0))
     }
 }

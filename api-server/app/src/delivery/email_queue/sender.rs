@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use api_base::email::{Confirmation, Email, Failure, Fault, Mailer};
+use api_base::fault_log::{self, FaultLog};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio::time::{Instant, timeout};
@@ -14,6 +15,11 @@ use tokio_util::sync::CancellationToken;
 use super::connections::{Connection, Connections};
 use super::job::Priority;
 use crate::telemetry::metrics::EmailMetrics;
+
+const OUTAGE: fault_log::Fault = fault_log::Fault::warning(
+    "sending emails failed; they will be retried",
+    "sending emails works again",
+);
 
 /// Timeout of an attempt that has a connection, until the mail server asks for the content.
 const BEGIN_TIME_MAX: Duration = Duration::from_secs(45);
@@ -94,6 +100,7 @@ pub(super) struct Sender {
     /// Number of emails that the mailer has accepted.
     accepted: AtomicU64,
     is_failing: AtomicBool,
+    faults: FaultLog,
     suspects: Mutex<HashMap<String, Suspect>>,
     /// Cancelled when the server stops.
     pub(super) stop: CancellationToken,
@@ -101,9 +108,9 @@ pub(super) struct Sender {
 
 impl Sender {
     pub(super) fn new(mailer: Arc<dyn Mailer>, metrics: EmailMetrics) -> Self {
-        let (accepted, is_failing, suspects, stop) = Default::default();
+        let (accepted, is_failing, faults, suspects, stop) = Default::default();
         let connections = Connections::new(mailer.concurrency());
-        Self { mailer, connections, metrics, accepted, is_failing, suspects, stop }
+        Self { mailer, connections, metrics, accepted, is_failing, faults, suspects, stop }
     }
 
     /// True if the last attempt suggests an outage.
@@ -207,6 +214,7 @@ impl Sender {
             self.metrics.count("sent");
             self.accepted.fetch_add(1, Ordering::Relaxed);
             self.is_failing.store(false, Ordering::Relaxed);
+            self.faults.succeeded(OUTAGE, "");
             return Ok(());
         };
         if failure.fault == Fault::Unclear && was_passed {
@@ -225,9 +233,17 @@ impl Sender {
         let is_outage = failure.fault != Fault::Deferred;
         self.metrics.count(if is_outage { "failed" } else { "deferred" });
         self.is_failing.store(is_outage, Ordering::Relaxed);
-        let first = first.unwrap_or_else(|| {
+
+        // An outage is one fault, however many emails it holds up.
+        if !fails_alone {
+            self.faults.failed(OUTAGE, "", &failure);
+        } else if first.is_none() {
             tracing::warn!(%failure, "an email will be retried");
-            Suspect { since: Instant::now(), accepted: self.accepted.load(Ordering::Relaxed) }
+        }
+
+        let first = first.unwrap_or_else(|| Suspect {
+            since: Instant::now(),
+            accepted: self.accepted.load(Ordering::Relaxed),
         });
         let mut suspects = self.lock_suspects();
         // An entry stays behind if its email no longer applies, or another server sends it.

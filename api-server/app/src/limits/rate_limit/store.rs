@@ -23,6 +23,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use api_base::fault_log::{Fault, FaultLog};
 use api_base::secret::Secret;
 use futures_util::future::try_join_all;
 use redis::aio::MultiplexedConnection;
@@ -40,6 +41,11 @@ use super::buckets::Taken;
 use super::counts::{Counts, Key, Limit, Report, Stored};
 use super::policy::Quota;
 use crate::telemetry::metrics::StoreMetrics;
+
+const STORE_DOWN: Fault = Fault::warning(
+    "the rate limit store is down; falling back to local counters",
+    "the rate limit store is back",
+);
 
 /// Timeout of a call, and so the longest delay that a frozen store causes.
 const CALL_TIME_MAX: Duration = Duration::from_millis(200);
@@ -327,27 +333,23 @@ impl Shared {
     }
 
     async fn run(&self, config: &StoreConfig) {
-        let (id, mut is_logged) = (rand::random(), false);
+        let (id, faults) = (rand::random(), FaultLog::default());
+        let store = config.client.get_connection_info().addr().to_string();
+
         loop {
-            let Err(error) = self.serve(config, id, &mut is_logged).await;
-            let store = config.client.get_connection_info().addr();
-            let error = config.redact(&error);
-            if std::mem::replace(&mut is_logged, true) {
-                tracing::debug!(%store, %error, "connecting to the rate limit store failed again");
-            } else {
-                tracing::warn!(%store, %error, "the rate limit store is down; falling back to local counters");
-            }
+            let Err(error) = self.serve(config, id, || faults.succeeded(STORE_DOWN, &store)).await;
+            faults.failed(STORE_DOWN, &store, config.redact(&error));
             tokio::time::sleep(RECONNECT_PAUSE).await;
         }
     }
 
-    /// Connects, and makes calls until one fails. `is_logged` is true while the log's last word is that the store is
-    /// down.
+    /// Connects, and makes calls until one fails. Calls `on_stable` once the connection has lasted, so that a store which
+    /// fails again and again is one fault in the log.
     async fn serve(
         &self,
         config: &StoreConfig,
         id: u64,
-        is_logged: &mut bool,
+        on_stable: impl Fn(),
     ) -> RedisResult<Infallible> {
         let timeouts = AsyncConnectionConfig::new()
             .set_connection_timeout(Some(CONNECT_TIME_MAX))
@@ -374,8 +376,8 @@ impl Shared {
                     if periods % REPORTS_PER_HEARTBEAT == 0 {
                         heard_ms = self.heartbeat(&link, id, heard_ms).await?;
                     }
-                    if periods == STABLE_PERIODS && std::mem::take(is_logged) {
-                        tracing::info!("the rate limit store is back");
+                    if periods == STABLE_PERIODS {
+                        on_stable();
                     }
                 }
                 () = self.wake.notified() => {}

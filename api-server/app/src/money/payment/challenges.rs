@@ -1,7 +1,7 @@
 //! Payments that wait for the customer at their bank (3-D Secure) or at PayPal.
 
 use api_base::problem::Problem;
-use api_payments::provider::{Error, Intent, IntentState};
+use api_payments::provider::{Error, Intent, IntentState, with_timeout};
 use api_payments::saga::ResumeReason;
 use api_payments::test_mode::add_test_prefix;
 use rowlock_client::types::Booking;
@@ -16,7 +16,7 @@ pub async fn find_simulated(app: &App, intent: &str, secret: &str) -> Result<Int
     if !app.provider.is_test() {
         return Err(not_found());
     }
-    let intent = app.provider.retrieve(intent).await.map_err(|_| not_found())?;
+    let intent = with_timeout(app.provider.retrieve(intent)).await.map_err(|_| not_found())?;
     if matches!(&intent.state, IntentState::RequiresAction(action) if action.client_secret.reveal() != secret)
     {
         return Err(not_found());
@@ -32,18 +32,16 @@ pub async fn complete_challenge(
     secret: &str,
     approved: bool,
 ) -> Result<(IntentState, String), Problem> {
-    let intent = app.provider.complete_challenge(intent, secret, approved).await.map_err(
-        |error| match error {
-            Error::NoResponse(_) | Error::Down(_) | Error::Postponed(_) => Problem::new(
-                ErrorCode::PaymentProviderDown,
-                "the payment provider is not responding; retry the request",
-            ),
-            Error::NoIntent(_)
-            | Error::Refused(_)
-            | Error::RefusedForGood(_)
-            | Error::Pending(_) => not_found(),
-        },
-    )?;
+    let completed = with_timeout(app.provider.complete_challenge(intent, secret, approved)).await;
+    let intent = completed.map_err(|error| match error {
+        Error::NoResponse(_) | Error::Down(_) | Error::Postponed(_) => Problem::new(
+            ErrorCode::PaymentProviderDown,
+            "the payment provider is not responding; retry the request",
+        ),
+        Error::NoIntent(_) | Error::Refused(_) | Error::RefusedForGood(_) | Error::Pending(_) => {
+            not_found()
+        }
+    })?;
     if let Ok(booking) = intent.booking.parse() {
         // If this fails, the reconciler finishes the payment later.
         reconcile_booking(app, booking, |_| ResumeReason::Poll).await;
@@ -59,7 +57,7 @@ fn not_found() -> Problem {
 pub async fn booking_of_intent(app: &App, intent: &str) -> Result<String, Problem> {
     let own = intent.to_owned();
     let intent = if app.provider.owns(intent) { own } else { add_test_prefix(own) };
-    match app.provider.retrieve(&intent).await {
+    match with_timeout(app.provider.retrieve(&intent)).await {
         Ok(intent) => Ok(intent.booking),
         Err(
             Error::NoIntent(_) | Error::Refused(_) | Error::RefusedForGood(_) | Error::Pending(_),

@@ -151,6 +151,7 @@ async fn execute_step(
                 }
                 Err(error) => return provider_failure(attempt, &error),
             };
+            app.log_provider_success(refunds::PAYING, booking.id);
 
             // If recording the refund in the log fails, the reconciler later repeats the refund under the same key.
             match refunds::record_late_refund(app, booking, id, &reference).await {

@@ -58,7 +58,7 @@ pub async fn receive(
     body: &[u8],
 ) -> Result<(), Problem> {
     let now_s = time::now_ms() / 1_000;
-    if let Err(error) = app.provider.fetch_webhook_key(provider, signature).await {
+    if let Err(error) = with_timeout(app.provider.fetch_webhook_key(provider, signature)).await {
         tracing::warn!(%error, "failed to fetch the provider's webhook signing key");
         let detail = "the webhook can't be checked now; send it again";
         return Err(Problem::new(ErrorCode::PaymentProviderDown, detail));

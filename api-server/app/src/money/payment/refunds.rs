@@ -26,6 +26,7 @@
 
 use std::time::Duration;
 
+use api_base::fault_log::Fault;
 use api_base::problem::Problem;
 use api_domain::movements::{self, Refund, Totals};
 use api_domain::owner::StoredOrder;
@@ -45,6 +46,9 @@ use super::shares::{Shares, key_prefix, provider_refunds};
 use super::{dispute_lookup, ownership, recorded_refunds};
 use crate::app::App;
 use crate::money::receipts;
+
+pub(super) const PAYING: Fault =
+    Fault::error("paying a refund failed", "paying a refund works again");
 
 /// Longest time that a request waits for the payment of all its refunds, so that it can answer before its timeout.
 pub(crate) const PAY_OUT_TIME_MAX: Duration = Duration::from_secs(20);
@@ -169,11 +173,11 @@ pub(super) async fn note_unpaid(
     let (noted, unfinished) = match error {
         Error::NoIntent(_) => return Unfinished::ForeignRefund,
         Error::NoResponse(_) => {
-            tracing::error!(booking = %booking.id, number, %error, "paying a refund failed");
+            app.log_provider_failure(PAYING, booking.id, error);
             return Unfinished::Open;
         }
         Error::Down(pause) => {
-            tracing::error!(booking = %booking.id, number, %error, "paying a refund failed");
+            app.log_provider_failure(PAYING, booking.id, error);
             return Unfinished::Paused(*pause);
         }
         Error::Postponed(pause) => {
@@ -223,6 +227,8 @@ async fn settle(
     reference: &str,
     key: RequestKey,
 ) -> Result<Booking, Unfinished> {
+    app.log_provider_success(PAYING, booking);
+
     match app.inventory.settle_refund(booking, number, reference, CLUSTER, key).await {
         Ok(settled) => {
             app.metrics.count_payment("paid_back");

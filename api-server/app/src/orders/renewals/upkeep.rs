@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use api_base::fault_log::Fault;
 use api_base::problem::Problem;
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, join_all};
@@ -17,6 +18,13 @@ use super::{next_date, reminders, season_end};
 use crate::app::App;
 use crate::app::supervisor::supervise;
 use crate::seasons::{self, Season};
+
+const UPKEEP: Fault =
+    Fault::warning("the upkeep of renewals failed", "the upkeep of renewals works again");
+const QUEUEING: Fault = Fault::warning(
+    "queueing emails about renewals failed",
+    "queueing emails about renewals works again",
+);
 
 const ROUND_INTERVAL: Duration = Duration::from_secs(60);
 /// A round may read every lead. After a long one, the pause is this multiple of its duration, up to a limit.
@@ -43,10 +51,8 @@ async fn run_rounds(app: &App, shard: ShardId) {
         app.reconciled_shards.until_on_duty(shard).await;
 
         let began = Instant::now();
-        if let Err(problem) = round(app, shard).boxed().await {
-            let code = problem.code().as_str();
-            tracing::warn!(shard = shard.0, code, "the upkeep of renewals failed");
-        }
+        let done = round(app, shard).boxed().await.map_err(|problem| problem.code());
+        app.faults.record(UPKEEP, format_args!("shard {}", shard.0), &done);
 
         let pause = (began.elapsed() * PAUSE_FACTOR).clamp(ROUND_INTERVAL, PAUSE_MAX);
         tokio::time::sleep(pause).await;
@@ -88,10 +94,8 @@ pub async fn round(app: &App, shard: ShardId) -> Result<(), Problem> {
         if listed.renewal_deadline_ms().is_some() {
             Box::pin(follow_cancellations(app, &listed)).await?;
         }
-        if let Err(problem) = Box::pin(reminders::queue_due(app, &listed)).await {
-            let (season, code) = (listed.id.as_str(), problem.code().as_str());
-            tracing::warn!(season, code, "queueing emails about renewals failed");
-        }
+        let queued = Box::pin(reminders::queue_due(app, &listed)).await;
+        app.faults.record(QUEUEING, listed.id.as_str(), &queued.map_err(|problem| problem.code()));
         Box::pin(seasons::deadline::settle(app, &listed)).await?;
     }
     Ok(())

@@ -5,6 +5,7 @@ use std::fmt::Debug;
 use std::pin::Pin;
 use std::time::Duration;
 
+use api_base::fault_log::{Fault, FaultLog};
 use api_base::outbound::Outbound;
 use bytes::Bytes;
 use http::{Request, Response};
@@ -14,6 +15,8 @@ use opentelemetry_otlp::{Protocol, SpanExporter, WithExportConfig as _, WithHttp
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::trace::{Sampler, SdkTracerProvider};
 use tokio::runtime::Handle;
+
+const SENDING: Fault = Fault::warning("traces can't be sent", "traces are sent again");
 
 const SEND_TIME_MAX: Duration = Duration::from_secs(10);
 
@@ -29,7 +32,11 @@ pub(super) fn provider(
 ) -> Result<SdkTracerProvider, BuildError> {
     let exporter = SpanExporter::builder()
         .with_http()
-        .with_http_client(OtlpClient { outbound, runtime: Handle::current() })
+        .with_http_client(OtlpClient {
+            outbound,
+            runtime: Handle::current(),
+            faults: FaultLog::default(),
+        })
         .with_endpoint(url)
         .with_protocol(Protocol::HttpBinary)
         .with_timeout(SEND_TIME_MAX)
@@ -45,6 +52,7 @@ pub(super) fn provider(
 struct OtlpClient {
     outbound: Outbound,
     runtime: Handle,
+    faults: FaultLog,
 }
 
 type Sending<'a> = Pin<Box<dyn Future<Output = Result<Response<Bytes>, HttpError>> + Send + 'a>>;
@@ -55,13 +63,15 @@ impl HttpClient for OtlpClient {
         'a: 'b,
         Self: 'b,
     {
-        let outbound = self.outbound.clone();
+        let (outbound, faults) = (self.outbound.clone(), self.faults.clone());
         let sending = self.runtime.spawn(async move {
             let answer = outbound.send(request.map(Full::new), SEND_TIME_MAX).await;
             match &answer {
-                Ok((status, _)) if status.is_success() => {}
-                Ok((status, _)) => tracing::warn!(%status, "the collector refused traces"),
-                Err(error) => tracing::warn!(%error, "traces can't be sent"),
+                Ok((status, _)) if status.is_success() => faults.succeeded(SENDING, ""),
+                Ok((status, _)) => {
+                    faults.failed(SENDING, "", format_args!("the collector answered {status}"))
+                }
+                Err(error) => faults.failed(SENDING, "", error),
             }
             answer
         });

@@ -1,5 +1,6 @@
 //! Advances one booking's payment or refunds, from what the cluster and the provider say about it.
 
+use api_base::fault_log::Fault;
 use api_domain::purchase::has_links;
 use api_payments::provider::{self, Intent, with_timeout};
 use api_payments::saga::{self, Outcome, ResumeReason, Step};
@@ -12,6 +13,9 @@ use crate::money::payment::drive::{PaymentAttempt, run_saga};
 use crate::money::payment::paid::is_in_payment;
 use crate::money::payment::refunds::{self, Unfinished};
 use crate::money::payment::{ownership, unfinished};
+
+const CHECKING: Fault =
+    Fault::error("checking an open payment failed", "checking an open payment works again");
 
 /// Returns the work for which [`advance`] will probably call a provider.
 pub(super) fn work_at_provider(app: &App, booking: &Booking) -> Option<Work> {
@@ -106,7 +110,12 @@ async fn look_up(app: &App, booking: &Booking) -> Result<Lookup, Unfinished> {
     }
 
     // Without a timeout, one call that never ends would block the reconciliation of all other payments.
-    match with_timeout(app.provider.retrieve(&booking.intent)).await {
+    let found = with_timeout(app.provider.retrieve(&booking.intent)).await;
+    if found.is_ok() {
+        app.log_provider_success(CHECKING, booking.id);
+    }
+
+    match found {
         Ok(intent) if intent.booking == booking.id.to_string() => Ok(Lookup::Own(Box::new(intent))),
         // A provider may refuse to look up an id that is not of its form.
         Ok(_) | Err(provider::Error::Refused(_)) => Ok(Lookup::Foreign),
@@ -116,7 +125,7 @@ async fn look_up(app: &App, booking: &Booking) -> Result<Lookup, Unfinished> {
             Err(_) => Err(Unfinished::Open),
         },
         Err(error) => {
-            tracing::error!(booking = %booking.id, %error, "checking an open payment failed");
+            app.log_provider_failure(CHECKING, booking.id, &error);
             Err(Unfinished::Open)
         }
     }
