@@ -135,7 +135,7 @@ pub async fn list(
     Ok((listed.collect(), HallClock::of(&spec)))
 }
 
-fn time(ms: u64) -> Timestamp {
+pub(crate) fn time(ms: u64) -> Timestamp {
     Timestamp::from_millisecond(ms.cast_signed()).unwrap_or(Timestamp::MAX)
 }
 

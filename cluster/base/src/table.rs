@@ -12,6 +12,12 @@ pub fn table(head: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> Stri
     table.to_string()
 }
 
+/// Formats the fields that have a value, one on each line.
+pub fn fields<'a>(fields: impl IntoIterator<Item = (&'a str, Option<String>)>) -> String {
+    let line = |(name, value): (&str, Option<String>)| Some(format!(" {name:<10} {}", value?));
+    fields.into_iter().filter_map(line).collect::<Vec<_>>().join("\n")
+}
+
 /// Makes a row of a table from values of different types.
 #[macro_export]
 macro_rules! row {

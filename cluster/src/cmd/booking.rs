@@ -6,7 +6,7 @@ use rowlock_cluster_admin::bookings::{self, Booking, Name, Summary};
 use rowlock_cluster_admin::diagnosis::printable;
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::hall_clock::HallClock;
-use rowlock_cluster_base::table::{or_dash, row, table};
+use rowlock_cluster_base::table::{fields, or_dash, row, table};
 
 use crate::cmd::output::Output;
 
@@ -64,7 +64,7 @@ fn list(all: &[Summary], clock: &HallClock) -> String {
 fn details(booking: &Booking) -> String {
     let Booking { summary, event, event_name, payment_attempts, clock, .. } = booking;
     let shown = |time| clock.exact(time);
-    let fields = [
+    let values = [
         ("Booking", Some(summary.id.clone())),
         ("Reference", Some(summary.reference.clone())),
         ("State", Some(summary.state.to_owned())),
@@ -81,10 +81,8 @@ fn details(booking: &Booking) -> String {
         ),
         ("Declined", booking.decline_reason.clone()),
     ];
-    let lines = fields
-        .into_iter()
-        .filter_map(|(name, value)| Some(format!(" {name:<10} {}", printable(&value?))));
-    let mut parts = vec![lines.collect::<Vec<_>>().join("\n")];
+    let mut parts =
+        vec![fields(values.map(|(name, value)| (name, value.as_deref().map(printable))))];
     if !booking.places.is_empty() {
         let rows = booking.places.iter().map(|it| {
             let (holder, admitted) = (or_dash(it.holder.as_ref()), or_dash(it.admitted.map(shown)));

@@ -1,15 +1,24 @@
-//! `rowctl event`: imports events, and changes their seating plans.
+//! `rowctl event`: lists, shows and imports events, pauses their sale, and changes their seating plans.
 
 use std::fmt;
 
+use jiff::Timestamp;
+use rowlock_client::types::EventId;
+use rowlock_cluster_admin::diagnosis::printable;
+use rowlock_cluster_admin::events::{
+    self, ChangedSale, Event, ListArgs, Page, Places, SaleChange, State,
+};
 use rowlock_cluster_base::context::Context;
-use rowlock_cluster_import::events::{self, ImportArgs, Report};
+use rowlock_cluster_base::table::{fields, row, table};
+use rowlock_cluster_import::events::{ImportArgs, Report, import};
 use rowlock_cluster_import::plan_changes;
 
 use crate::cmd::output::Output;
 
 /// Refusals that a report shows as text.
 const REFUSED_SHOWN_MAX: usize = 20;
+/// The limit of the cluster, and of the API.
+const REASON_BYTES_MAX: usize = 255;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
@@ -19,6 +28,32 @@ pub struct Args {
 
 #[derive(Clone, Debug, clap::Subcommand)]
 enum Verb {
+    /// List events with their state and their places, by shard.
+    ///
+    /// It needs no API server, and leaves out archived events. Times are those at the venue. Exits with 1 if a shard does
+    /// not answer, and lists the events of the others.
+    List(ListArgs),
+    /// Show an event, with the state of its sale and its places.
+    Show {
+        /// The event's id.
+        event: EventId,
+    },
+    /// Pause the online sale of an event.
+    ///
+    /// New holds are refused. Existing ones can still be paid, the desk goes on selling, and tickets stay valid. The
+    /// organiser can resume the sale too.
+    Pause {
+        /// The event's id.
+        event: EventId,
+        /// The reason, which buyers and the organiser see.
+        #[arg(long, value_name = "TEXT", value_parser = reason)]
+        reason: String,
+    },
+    /// Resume a paused sale, also one that the organiser has paused.
+    Resume {
+        /// The event's id.
+        event: EventId,
+    },
     /// Import a schedule from a table.
     ///
     /// A table (CSV, xlsx or ods) has one line for each event, with columns such as date, time and name, or
@@ -39,21 +74,109 @@ enum Verb {
     ChangePlan(Box<plan_changes::ChangeArgs>),
 }
 
+fn reason(text: &str) -> Result<String, String> {
+    if text.trim().is_empty() {
+        return Err("must not be empty".to_owned());
+    }
+    if text.len() > REASON_BYTES_MAX {
+        return Err(format!("must be at most {REASON_BYTES_MAX} bytes long"));
+    }
+    Ok(text.to_owned())
+}
+
 pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Result<bool> {
-    let args = match args.command {
-        Verb::Import(args) => args,
+    match args.command {
+        Verb::List(args) => {
+            let page = events::list(context, &args).await?;
+            output.show(&page, list)?;
+            Ok(page.unavailable_shards.is_empty())
+        }
+        Verb::Show { event } => {
+            output.show(&events::show(context, event).await?, details)?;
+            Ok(true)
+        }
+        Verb::Pause { event, reason } => {
+            let pause = SaleChange::Pause { reason: &reason };
+            output.show(&events::change_sale(context, event, pause).await?, changed_sale)?;
+            Ok(true)
+        }
+        Verb::Resume { event } => {
+            let changed = events::change_sale(context, event, SaleChange::Resume).await?;
+            output.show(&changed, changed_sale)?;
+            Ok(true)
+        }
+        Verb::Import(args) => {
+            let report = import(&args, context).await?;
+            output.show(&report, |report| fmt::from_fn(|f| write_import(report, f)).to_string())?;
+            // Refused events stay refused when the import is run again: a person must look.
+            Ok(report.refused.is_empty())
+        }
         Verb::ChangePlan(args) => {
             let report = plan_changes::change(&args, context).await?;
             output.show(&report, |report| {
                 fmt::from_fn(|f| write_plan_change(report, f)).to_string()
             })?;
-            return Ok(report.conflicts == 0);
+            Ok(report.conflicts == 0)
         }
+    }
+}
+
+fn local_time(event: &Event, time: Timestamp) -> String {
+    event.clock.format(time.as_millisecond().cast_unsigned(), "%Y-%m-%d %H:%M %:z")
+}
+
+fn list(page: &Page) -> String {
+    let rows = page.events.iter().map(|it| {
+        let Places { free, held, sold, .. } = it.places;
+        let (starts, name) = (local_time(it, it.starts), printable(&it.name));
+        row![it.id, it.shard, it.state.as_str(), starts, free, held, sold, name]
+    });
+    let head = ["EVENT", "SHARD", "STATE", "STARTS", "FREE", "HELD", "SOLD", "NAME"];
+    let mut parts =
+        vec![if page.events.is_empty() { "no events".to_owned() } else { table(&head, rows) }];
+
+    for it in &page.unavailable_shards {
+        parts.push(format!(
+            "The events of shard {} are missing ({}). Run `rowctl doctor`.",
+            it.shard, it.error
+        ));
+    }
+    if let Some(next) = &page.next {
+        parts.push(format!("There are more. To see them, repeat the command with --after {next}"));
+    }
+    parts.join("\n\n")
+}
+
+fn details(event: &Event) -> String {
+    let shown = |time| local_time(event, time);
+    let Places { total, free, held, sold, blocked } = event.places;
+    let places = format!("{total}: {free} free, {held} held, {sold} sold, {blocked} blocked");
+
+    fields([
+        ("Event", Some(event.id.clone())),
+        ("Name", Some(printable(&event.name))),
+        ("State", Some(event.state.as_str().to_owned())),
+        ("Reason", event.pause_reason.as_deref().map(printable)),
+        ("Cancels", event.cancels.map(shown)),
+        ("Archived", event.archived.map(shown)),
+        ("Shard", Some(event.shard.to_string())),
+        ("Organiser", event.organisation.clone()),
+        ("Venue", Some(format!("{} ({})", event.venue, printable(&event.venue_name)))),
+        ("Starts", Some(shown(event.starts))),
+        ("Sale from", Some(shown(event.sale_starts))),
+        ("Sale until", event.sale_ends.map(shown)),
+        ("Places", Some(places)),
+    ])
+}
+
+fn changed_sale(sale: &ChangedSale) -> String {
+    let outcome = match (sale.state == State::Paused, sale.state_before == State::Paused) {
+        (true, false) => format!("is paused; resume it with `rowctl event resume {}`", sale.id),
+        (true, true) => "was paused already, and now has this reason".to_owned(),
+        (false, true) => "is resumed".to_owned(),
+        (false, false) => "was not paused".to_owned(),
     };
-    let report = events::import(&args, context).await?;
-    output.show(&report, |report| fmt::from_fn(|f| write_import(report, f)).to_string())?;
-    // Refused events stay refused when the import is run again: a person must look.
-    Ok(report.refused.is_empty())
+    format!("the online sale of '{}' {outcome}", printable(&sale.name))
 }
 
 fn write_import(report: &Report, f: &mut fmt::Formatter<'_>) -> fmt::Result {

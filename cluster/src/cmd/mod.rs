@@ -131,7 +131,7 @@ pub enum Command {
     Log(log::Args),
     /// Import venues, and export their plans.
     Venue(venue::Args),
-    /// Import events, or change the seating plan of one.
+    /// List, show, pause and import events, or change the seating plan of one.
     Event(event::Args),
     /// Import orders that another system has sold.
     Order(order::Args),

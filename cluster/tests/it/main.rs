@@ -8,6 +8,7 @@ mod contexts;
 mod conventions;
 mod diagnosis;
 mod divided_changes;
+mod events;
 mod imports;
 mod init;
 mod install;

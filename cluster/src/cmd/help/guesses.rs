@@ -190,17 +190,8 @@ const GUESSES: &[(&str, Answer)] = &[
         ]),
     ),
     ("debug zip, bundle", Advises(&[("To collect data for a bug report", "rowctl debug bundle")])),
-    (
-        "events, event list, event ls, event show, get events, list events",
-        Advises(&[
-            (
-                "The shop's desk lists the events, and its API the published ones",
-                "curl http://127.0.0.1:8080/api/v1/events/search",
-            ),
-            ("To see the busiest ones", "rowctl top --once"),
-            ("To list the bookings of one", "rowctl booking list EVENT"),
-        ]),
-    ),
+    ("events, event ls, events list, get events, list events", Runs("event list")),
+    ("event unpause", Advises(&[("To end a pause", "rowctl event resume EVENT")])),
     (
         "orders, bookings, order list, order show, ticket",
         Advises(&[

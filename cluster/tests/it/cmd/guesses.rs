@@ -10,7 +10,7 @@ use rowlock_cluster::cmd::help::guesses::{Answer, Refusal, all, parse};
 use crate::support::rowctl;
 
 /// Commands that change nothing.
-const HARMLESS: [&str; 10] = [
+const HARMLESS: [&str; 11] = [
     "--version",
     "status",
     "doctor",
@@ -19,6 +19,7 @@ const HARMLESS: [&str; 10] = [
     "cert list",
     "keys list",
     "backup list",
+    "event list",
     "context list",
     "context current",
 ];
