@@ -162,7 +162,7 @@ def make(source: Path, programs: Path, folders: dict[str, str], version: str, ou
         (root / name).mkdir(parents=True)
 
     for name in NAMES:
-        host.run("strip", "-o", root / name, programs / name)
+        host.run("strip", "--strip-debug", "-o", root / name, programs / name)
         host.run(programs / name, variables={"ROWLOCK_MAN_PAGES": str(root / "man")})
     for name, folder in folders.items():
         padded = path_on_machine(folder).encode().ljust(len(folder.encode()), b"/")

@@ -3,6 +3,7 @@
 mod apply;
 mod compose;
 mod fleet;
+mod haproxy;
 mod init;
 mod kubernetes;
 mod package;

@@ -56,6 +56,31 @@ fn check_links(folder: &Path) {
     }
 }
 
+/// Profilers and backtraces take the names of functions from a program's symbol table.
+fn check_symbols(folder: &Path) {
+    for (program, part) in [
+        ("rowctl", "rowlock_cluster"),
+        ("rowlock-node", "rowlock_core"),
+        ("rowlock-api", "rowlock_api_server"),
+    ] {
+        let symbols =
+            Command::new("nm").arg("--no-sort").arg(folder.join(program)).output().unwrap();
+        assert!(String::from_utf8_lossy(&symbols.stdout).contains(part), "{program} lacks {part}");
+    }
+}
+
+#[test]
+fn programs_without_symbols_are_not_packaged() {
+    let dir = tempfile::tempdir().unwrap();
+    for program in ["rowctl", "rowlock-node", "rowlock-api"] {
+        run(Command::new("strip").arg("-o").arg(dir.path().join(program)).arg("/bin/true"));
+    }
+
+    let mut package = Command::new("../scripts/build/package");
+    package.arg(dir.path()).arg(dir.path().join("packages"));
+    rowlock_testing::run(&mut package).exits(1).notes("rowctl has no symbols");
+}
+
 #[test]
 fn upgrade_and_purge_of_the_deb_ask_nothing_and_keep_the_settings() {
     run(&mut Command::new("../.ci/tests/deb"));
@@ -87,6 +112,8 @@ async fn an_unpacked_package_sells_tickets_in_any_folder() {
     let folder = unpacked(&unused.dir);
     check_examples(&folder);
     check_links(&folder);
+    check_symbols(&folder);
+    assert!(folder.join("haproxy/haproxy.cfg").is_file());
     for page in ["rowctl-playground-stop.1", "rowlock-node.1", "rowlock-api.1"] {
         assert!(folder.join("man").join(page).is_file(), "{page}");
     }
