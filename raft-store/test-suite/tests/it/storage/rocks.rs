@@ -229,9 +229,9 @@ fn a_checkpoint_opens_as_the_store_it_was_taken_of() {
 #[test]
 fn a_view_sees_no_later_write_and_holds_up_none() {
     let dir = TempDir::new().unwrap();
-    let engine = rowlock_raft_store::engine::rocks::RocksEngine::open(dir.path()).unwrap();
+    let engine = RocksEngine::open(dir.path()).unwrap();
     let put = |value: &[u8]| {
-        let mut batch = rowlock_raft_store::engine::Batch::default();
+        let mut batch = Batch::default();
         batch.put(Space::State, b"key", value);
         engine.write(&batch).unwrap();
     };
