@@ -47,6 +47,12 @@ pub fn fingerprint(order: &Order) -> u32 {
     u32::try_from(hash >> 32).unwrap_or(0)
 }
 
+/// Returns the amount that a change was to refund on a booking that has missed it, if the mark says so.
+pub fn amount_owed(mark: &Mark, order: &Order) -> Option<u64> {
+    let position = mark.dates.iter().position(|&date| date == fingerprint(order))?;
+    mark.amounts.get(position).copied()
+}
+
 /// True if a booking has its part of the change that the request with `key` has made.
 pub fn has_part(order: &Order, key: RequestKey) -> bool {
     let part = part_key(key, order.id);

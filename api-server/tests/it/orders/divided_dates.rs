@@ -108,6 +108,12 @@ impl Sold {
         dates
     }
 
+    /// Returns the amounts of each date's refunds.
+    async fn refunds(&self) -> Vec<Vec<u64>> {
+        let amounts = |date: &Date| date.order.extras.refunds.iter().map(|it| it.amount).collect();
+        self.dates().await.iter().map(amounts).collect()
+    }
+
     /// Returns the positions of the dates that the marks show as missed.
     async fn missed(&self) -> Vec<usize> {
         self.positions(divided(&self.dates().await).into_iter().flat_map(|it| it.missed))
@@ -163,15 +169,32 @@ async fn missed_dates_get_the_refund_or_the_exchange_that_the_first_has_kept() {
 }
 
 #[tokio::test]
-async fn amount_is_left_to_staff_and_reported_until_they_have_refunded_each_date() {
+async fn missed_dates_get_their_shares_of_an_amount_unless_staff_have_refunded_them() {
     let goodwill = json!({"dates": "remaining", "reason": "noise", "amount": 30});
     let sold = Sold::new().await.divided_by("refund", &goodwill).await;
-
-    sold.repair().await;
     assert_eq!((sold.missed().await, sold.suspected().await), (vec![1, 2], vec![1, 2]));
 
-    http!(sold.server, "organiser" POST ("/bookings/{}/refund", sold.bookings[1]) {"reason": "noise", "amount": 10} => 200);
-    assert_eq!((sold.missed().await, sold.suspected().await), (vec![2], vec![2]));
+    let by_staff = sold.copy();
+    http!(by_staff.server, "organiser" POST ("/bookings/{}/refund", sold.bookings[1]) {"reason": "noise", "amount": 7} => 200);
+    assert_eq!(by_staff.missed().await, [2]);
+
+    for (restored, second) in [(sold, 1_000), (by_staff, 700)] {
+        restored.repair().await;
+        restored.repair().await;
+
+        assert_eq!(restored.refunds().await, [[1_000], [second], [1_000]]);
+        assert!(restored.missed().await.is_empty() && restored.suspected().await.is_empty());
+    }
+}
+
+#[tokio::test]
+async fn amount_that_the_desk_has_paid_is_left_to_staff() {
+    let in_cash = json!({"dates": "remaining", "reason": "noise", "amount": 30, "tender": "cash"});
+    let sold = Sold::new().await.divided_by("refund", &in_cash).await;
+
+    sold.repair().await;
+
+    assert_eq!(sold.missed().await, [1, 2]);
 }
 
 #[tokio::test]

@@ -75,6 +75,9 @@ pub struct DatesChange {
     pub given: Vec<u32>,
     /// The fingerprint that each date of the change had at the decision.
     pub dates: Vec<u32>,
+    /// For the refund of an amount, the share of each of `dates`. Empty if the desk has paid it, or the booking lacks room.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub amounts: Vec<u64>,
     /// True if the change has left this date as it was.
     pub is_skipped: bool,
 }

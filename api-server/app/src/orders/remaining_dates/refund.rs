@@ -80,7 +80,7 @@ pub async fn refund(
     // The operation checks this again. Most refusals then leave no record.
     Box::pin(divide(app, &found.purchase, &found.dates, &order, key)).await?;
 
-    let goal = RefundDates { scope: found.scope, request };
+    let goal = RefundDates { scope: found.scope, request, amounts: Vec::new() };
     let outcome = operations::perform(app, Origin::of(call), goal).await?;
     answer(app, id, outcome).await
 }
@@ -192,6 +192,9 @@ impl RefundRequest {
 pub(crate) struct RefundDates {
     scope: Scope,
     request: RefundRequest,
+    /// The share of each date of the scope, if an operation that a restore has lost had divided the amount already.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    amounts: Vec<u64>,
 }
 
 #[derive(Debug, Default, Deserialize, Serialize)]
@@ -286,7 +289,14 @@ impl RefundDates {
     pub(super) fn of_tickets(scope: Scope, reason: String, block: bool) -> Self {
         let (seats, include_used) = (Vec::new(), false);
         let request = RefundRequest { seats, reason, block, include_used, amount: 0, paid: None };
-        Self { scope, request }
+        Self { scope, request, amounts: Vec::new() }
+    }
+
+    /// Returns the goal that refunds one of `amounts` on each date of the scope.
+    pub(super) fn of_amounts(scope: Scope, reason: String, amounts: Vec<u64>) -> Self {
+        let mut goal = Self::of_tickets(scope, reason, false);
+        goal.request.amount = amounts.iter().sum();
+        Self { amounts, ..goal }
     }
 
     async fn mark(
@@ -299,10 +309,21 @@ impl RefundDates {
 
         let RefundRequest { block, amount, .. } = self.request;
         let kind = if amount == 0 { Kind::Tickets { block } } else { Kind::Amount };
-        mark_of(run, &self.scope, &bookings, (kind, time::now_ms())).await
+
+        // Only the till knows what the desk has handed over, so no server may repeat such a refund.
+        let amounts = shares.iter().filter_map(|(_, share)| match share {
+            RefundShare::Amount(amount) if self.request.paid.is_none() => Some(*amount),
+            RefundShare::Amount(_) | RefundShare::Tickets(_) => None,
+        });
+        let amounts = Vec::from_iter(amounts);
+        mark_of(run, &self.scope, &bookings, &amounts, (kind, time::now_ms())).await
     }
 
     async fn decide(&self, run: &Run) -> Result<Vec<(usize, RefundShare)>, Problem> {
+        if !self.amounts.is_empty() {
+            return Ok(self.amounts.iter().copied().map(RefundShare::Amount).enumerate().collect());
+        }
+
         let app = &run.app;
         let purchase = purchases::read(app, self.scope.named()).await?;
         let mut dates = Vec::new();

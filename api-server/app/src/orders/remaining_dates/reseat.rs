@@ -277,7 +277,7 @@ impl ReseatDates {
         let bookings = Vec::from_iter(reserved.iter().copied().map(BookingId));
         let reservation = self.reservation(run).id;
         let kind = Kind::Exchange { taken: self.taken.clone(), reservation };
-        mark_of(run, &self.scope, &bookings, (kind, self.begun_ms)).await
+        mark_of(run, &self.scope, &bookings, &[], (kind, self.begun_ms)).await
     }
 
     fn reservation(&self, run: &Run) -> Reservation {

@@ -6,8 +6,9 @@
 //! - Staff have refunded or exchanged a missed date since, or its ticket was used: it stays as it is.
 //! - Several servers repair at once: they derive the same key, and so share one operation.
 //! - The subscription has missed the change, even if no date has: it follows last, unless staff have edited it since.
-//! - The kept part does not tell what each date was owed, as with an amount or with cash at the desk, or a new seat is taken
-//!   by now: nothing changes, and `rowctl verify` reports the purchase.
+//! - The provider has paid a lost share of an amount: its repeat has the same key there, so it is not paid twice.
+//! - The desk has paid the refund, the mark had no room for the shares of an amount, or a new seat is taken by now:
+//!   nothing changes, and `rowctl verify` reports the purchase.
 
 use api_base::problem::Problem;
 use api_base::time;
@@ -19,6 +20,7 @@ use rowlock_client::{Error, Principal};
 use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::booking::DATES_CHANGE;
 use rowlock_facts::dates_change::{self, Date, Divided, Kind, Mark};
+use rowlock_proto::ErrorCode;
 
 use super::refund::RefundDates;
 use super::reseat::ReseatDates;
@@ -31,27 +33,32 @@ use crate::seasons::same_seats::SameSeats;
 use crate::seasons::subscriptions::{follow_remaining_dates, record_followed, unfollowed_changes};
 
 /// Returns the mark of a decision to change these bookings. A single one can't be divided, so it needs none.
+/// `shares` has the amount to refund on each booking, or is empty.
 pub(super) async fn mark_of(
     run: &Run,
     scope: &Scope,
     bookings: &[BookingId],
+    shares: &[u64],
     (kind, decided_ms): (Kind, u64),
 ) -> Result<Option<Mark>, Error> {
     if bookings.len() < 2 {
         return Ok(None);
     }
 
-    let mut dates = Vec::new();
-    for &id in bookings {
+    let (mut dates, mut amounts) = (Vec::new(), Vec::new());
+    for (position, &id) in bookings.iter().enumerate() {
         let order = find::optional(run.app.inventory.order(id).await)?;
 
         // A date that has its part, from an earlier attempt of the request, would otherwise seem to await it for ever.
         let order = order.filter(|order| !dates_change::has_part(&order.value, run.key));
-        dates.extend(order.map(|order| dates_change::fingerprint(&order.value)));
+        if let Some(order) = order {
+            dates.push(dates_change::fingerprint(&order.value));
+            amounts.extend(shares.get(position).copied());
+        }
     }
 
     let (key, by, named, given) = (run.key.0, run.by.0, scope.named, scope.given.clone());
-    Ok(Some(Mark { key, by, decided_ms, kind, named, given, dates, is_skipped: false }))
+    Ok(Some(Mark { key, by, decided_ms, kind, named, given, dates, amounts, is_skipped: false }))
 }
 
 /// Marks a date before its part, and again if it was skipped. A booking that has no room for the mark goes without.
@@ -74,9 +81,18 @@ pub(super) async fn set_mark(
         patch = patch.only_if_unchanged(DATES_CHANGE, &seen);
     }
 
-    let patch = patch.set(DATES_CHANGE, Mark { is_skipped, ..mark.clone() });
-    find::optional(app.set_attributes(booking, patch, run.by, run.request.step_key()).await)
-        .map(drop)
+    let mut mark = Mark { is_skipped, ..mark.clone() };
+    loop {
+        let patch = patch.clone().set(DATES_CHANGE, mark.clone());
+        let stored = app.set_attributes(booking, patch, run.by, run.request.step_key()).await;
+
+        // A mark without the amounts may still fit, and lets `rowctl verify` prove that the refund is divided.
+        let is_too_long = stored.as_ref().is_err_and(|it| it.code() == Some(ErrorCode::Invalid));
+        if !is_too_long || mark.amounts.is_empty() {
+            return find::optional(stored).map(drop);
+        }
+        mark.amounts.clear();
+    }
 }
 
 /// Finishes the changes of a purchase that a restore has divided, as far as their marks prove the decision.
@@ -194,7 +210,16 @@ async fn finish(app: &App, Divided { mark, reached, missed }: Divided) -> Result
     let origin = Origin { key, by: UserId(mark.by) };
 
     match mark.kind {
-        Kind::Amount => Ok(()),
+        Kind::Amount => {
+            let Some(order) = purchase.booking(reached) else { return Ok(()) };
+            let Some(part) = refund_part(order, &order.ledger, first_key) else { return Ok(()) };
+
+            let amounts = orders.iter().map(|order| dates_change::amount_owed(&mark, order));
+            let Some(amounts) = amounts.collect::<Option<Vec<u64>>>() else { return Ok(()) };
+
+            let goal = RefundDates::of_amounts(scope, part.first.reason.to_owned(), amounts);
+            operations::perform(app, origin, goal).await.map(drop)
+        }
         Kind::Tickets { block } => {
             let Some(order) = purchase.booking(reached) else { return Ok(()) };
             let Some(part) = refund_part(order, &order.ledger, first_key) else { return Ok(()) };
