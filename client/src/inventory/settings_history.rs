@@ -3,7 +3,7 @@
 use rowlock_proto::v1::query::Kind as Ask;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::{EventId, v1};
-pub use rowlock_types::settings_history::{
+pub use rowlock_types::terms::settings_history::{
     SettingChange, SettingValue, SettingsEdit, SettingsHistory,
 };
 

@@ -59,6 +59,7 @@ const GOLDENS: &[&str] = &[
     include_str!("../../../raft-store/core/tests/goldens/v5-operations.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v5-reservations.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v5-season-records.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v5-settings-history.txt"),
 ];
 
 /// Golden files without a state: a batch for every command, and a feed row for every kind of change.

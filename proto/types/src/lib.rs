@@ -36,7 +36,6 @@ mod reply;
 pub mod requests;
 pub mod risk;
 pub mod rows;
-pub mod settings_history;
 pub mod stored_texts;
 pub mod terms;
 pub mod waiting_room;

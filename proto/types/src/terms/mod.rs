@@ -2,6 +2,7 @@
 
 mod command;
 mod price;
+pub mod settings_history;
 mod tax;
 mod view;
 

@@ -19,8 +19,8 @@ use rowlock_types::access::BookingAccess;
 use rowlock_types::attributes::Attributes;
 use rowlock_types::money::season_records::DateSeason;
 use rowlock_types::purchases::PendingChange;
-use rowlock_types::settings_history::SettingsHistory;
 use rowlock_types::terms::KeptPlaces;
+use rowlock_types::terms::settings_history::SettingsHistory;
 use rowlock_types::{
     AreaCounts, AreaLine, BookingTerms, EventSpec, EventState, Refusal, SYSTEM, SeatCounts,
 };

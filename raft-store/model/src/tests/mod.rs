@@ -623,7 +623,7 @@ impl Harness {
 
 /// Returns the changes of an event's own prices that its history of settings has.
 fn price_changes(state: &State, event: EventId) -> Vec<(u32, u64, u64)> {
-    use rowlock_types::settings_history::SettingValue::Amount;
+    use rowlock_types::terms::settings_history::SettingValue::Amount;
 
     let edits = state.settings_history(event).unwrap().edits;
     let prices = edits.into_iter().flat_map(|edit| edit.changes).filter(|it| it.setting == "price");

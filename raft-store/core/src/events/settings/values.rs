@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 
 use rowlock_types::EventSpec;
 use rowlock_types::attributes::{SOLD_BY_API, TRANSFERS_OFF};
-use rowlock_types::settings_history::SettingValue::{
+use rowlock_types::terms::settings_history::SettingValue::{
     Amount, DurationMs, Flag, Number, Share, Text, TimeMs,
 };
-use rowlock_types::settings_history::{SettingChange, SettingValue};
+use rowlock_types::terms::settings_history::{SettingChange, SettingValue};
 use rowlock_types::terms::{FeeKind, Limits, TypePrice};
 
 use crate::events::event::Event;
@@ -234,7 +234,12 @@ impl Values {
     }
 
     fn add_categories(&mut self, subject: &str, setting: &'static str, categories: &[u8]) {
-        for &category in categories {
+        // A command may name a category hundreds of times, and `insert` searches past each repetition.
+        let mut distinct = categories.to_vec();
+        distinct.sort_unstable();
+        distinct.dedup();
+
+        for category in distinct {
             self.insert(subject, setting, Some(category.into()), Flag(true));
         }
     }

@@ -2,7 +2,7 @@
 
 use rowlock_proto::ids::EventId;
 use rowlock_types::TermsView;
-use rowlock_types::settings_history::SettingsHistory;
+use rowlock_types::terms::settings_history::SettingsHistory;
 use rowlock_types::terms::{AccessCode, Channel, ChannelView, CodeView, Promotion, PromotionView};
 
 use crate::state::State;

@@ -1,8 +1,10 @@
 //! The history of an event's prices and settings.
 
 use rowlock_proto::ids::{EventId, UserId};
-use rowlock_types::settings_history::SettingValue::{Amount, Flag, Number, Share, Text, TimeMs};
-use rowlock_types::settings_history::{SettingValue, SettingsHistory};
+use rowlock_types::terms::settings_history::SettingValue::{
+    Amount, Flag, Number, Share, Text, TimeMs,
+};
+use rowlock_types::terms::settings_history::{SettingValue, SettingsHistory};
 use rowlock_types::terms::{Fee, FeeKind, Limits, TicketType, TypePrice};
 use rowlock_types::{CommandKind, EventPatch, LifeCommand, Reply, TermsCommand};
 
@@ -126,6 +128,26 @@ fn full_history_drops_its_oldest_edits_and_counts_them() {
     assert!((700..1_000).contains(&history.edits.len()), "{}", history.edits.len());
     assert_eq!(history.dropped + history.edits.len() as u64, 1_000);
     assert_eq!(rows(&history).pop(), Some(("price", "", Some(Amount(999)), Some(Amount(1_000)))));
+}
+
+#[test]
+fn huge_edit_counts_what_it_leaves_out_and_spares_earlier_edits() {
+    let mut world = on_sale(5);
+    world.done(reprice(10));
+
+    // Each fee has an amount and two categories, so 96 values are added.
+    let fee = |number: u32| Fee {
+        name: format!("{number:0>255}"),
+        kind: FeeKind::PerPlace(100),
+        categories: [0, 1].repeat(128),
+    };
+    let fees = (0..32).map(fee).collect();
+    world.done(CommandKind::Terms(TermsCommand::SetFees { event: EVENT, fees }));
+
+    let history = history(&world);
+    let [price, kept @ .., rest] = &rows(&history)[..] else { panic!("too short: {history:?}") };
+    assert_eq!(price.0, "price");
+    assert_eq!(rest.3, Some(Number(96 - kept.len() as u64)));
 }
 
 #[test]

@@ -62,7 +62,7 @@ fn world() -> World {
 fn season_records_match_their_golden_bytes() {
     let commands = || numbered_commands(steps().into_iter().chain([change_terms(BookingId(1))]));
     let changes = || numbered_changes([]);
-    let kinds = &[0, 1, 4, 5, 6, 11, 13, 15, 29, 35, 36, 130, 131, 132];
+    let kinds = &[0, 1, 4, 5, 6, 11, 13, 15, 29, 35, 36, 130, 131, 132, 140];
     let golden = Golden { file: "v5-season-records.txt", commands, changes, world, kinds };
     check_written(&golden);
     check_read(&golden);
