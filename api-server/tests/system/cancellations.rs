@@ -94,6 +94,7 @@ async fn owner_sets_a_minimum_and_the_desk_offers_nothing_shorter() {
 
     page.click("Cancel now").await;
     page.see("You can skip the rest from").await;
+    page.click("All right").await;
     http!(server, "olga" GET "/events/{event}" => .status == "PAUSED");
 
     server.cluster.advance(3_601_000);
