@@ -23,8 +23,9 @@ const RESTART_PAUSE: Duration = Duration::from_secs(1);
 /// Names the exit status after a fault that no restart mends. The systemd unit sets it, and does not restart such a node.
 const LASTING_FAULT_STATUS: &str = "ROWLOCK_LASTING_FAULT_STATUS";
 
-/// An option of mimalloc, which it reads only when the process starts.
-const EAGER_COMMIT: &str = "MIMALLOC_ARENA_EAGER_COMMIT";
+/// Options that make mimalloc map memory only as it needs it. It reads them only when the process starts.
+const MAP_ON_DEMAND: [(&str, &str); 2] =
+    [("MIMALLOC_ARENA_EAGER_COMMIT", "0"), ("MIMALLOC_PAGE_COMMIT_ON_DEMAND", "1")];
 
 fn main() -> ExitCode {
     rowlock_proto::name_commit!();
@@ -74,17 +75,18 @@ fn main() -> ExitCode {
     }
 }
 
-/// Under `RLIMIT_DATA`, starts the program again with an allocator that maps memory only as it needs it. Otherwise mimalloc
-/// claims up to 1 GiB of the limit in advance, and RocksDB aborts while the node is far below its budget.
+/// Under `RLIMIT_DATA`, starts the program again with `MAP_ON_DEMAND`. Otherwise mimalloc claims up to 1 GiB of the
+/// limit in advance, and RocksDB aborts while the node is far below its budget.
 fn fit_allocator_to_data_limit() {
-    if data_limit().is_none() || std::env::var_os(EAGER_COMMIT).is_some() {
+    let is_set = MAP_ON_DEMAND.iter().all(|(name, _)| std::env::var_os(name).is_some());
+    if is_set || data_limit().is_none() {
         return;
     }
 
     let mut args = std::env::args_os();
     let (Ok(program), Some(name)) = (std::env::current_exe(), args.next()) else { return };
-    let error = Command::new(program).arg0(name).args(args).env(EAGER_COMMIT, "0").exec();
-    writeln!(std::io::stderr(), "can't restart with {EAGER_COMMIT}=0: {error}").ok();
+    let error = Command::new(program).arg0(name).args(args).envs(MAP_ON_DEMAND).exec();
+    writeln!(std::io::stderr(), "can't restart with options for RLIMIT_DATA: {error}").ok();
 }
 
 fn exit_code_of_fault(error: &anyhow::Error) -> ExitCode {

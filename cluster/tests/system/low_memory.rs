@@ -9,10 +9,10 @@ use crate::support::playground::{connect, free_ports};
 use crate::support::sale::make_events;
 use crate::support::{rowctl, scrape, start_node};
 
-const BUDGET_BYTES: u64 = 128 << 20;
+const BUDGET_BYTES: u64 = 192 << 20;
 const SEATS: u32 = 100_000;
 /// The owners of these events' seats alone would take more than twice the budget.
-const EVENTS_MAX: u64 = 1_000;
+const EVENTS_MAX: u64 = 1_500;
 const BUYER: UserId = UserId(7);
 
 /// Puts a new event on sale, and keeps it in memory with one hold.
@@ -60,7 +60,7 @@ async fn full_node_refuses_holds_takes_payments_and_recovers_when_holds_end() {
     rowctl(&["doctor", "--endpoints", &grpc])
         .exits(1)
         .says("memory-low")
-        .says("128 MiB (--memory)");
+        .says("192 MiB (--memory)");
 
     // A buyer who has a hold still gets the seats.
     let sold = holds.remove(0);

@@ -7,6 +7,9 @@ use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit};
 
 use super::kernel::field;
 
+/// Address space that the stacks of a node's threads take, with a margin.
+const STACKS_BYTES: u64 = 96 << 20;
+
 /// A limit on memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limit {
@@ -31,13 +34,14 @@ pub fn lowest(root: &Path, data_limit: Option<u64>) -> Option<Limit> {
     let meminfo = read_to_string(root.join("proc/meminfo")).unwrap_or_default();
     let machine = field(&meminfo, "MemTotal:").map(|kib| kib << 10);
 
-    // This limit counts address space, including the unused parts of stacks and of the allocator's pages.
-    let usable_data = data_limit.map(|bytes| bytes / 3 * 2);
+    // This limit counts address space, including stacks and the allocator's pages that are no longer in use.
+    let usable_data =
+        data_limit.map(|bytes| (bytes.saturating_sub(STACKS_BYTES) / 4 * 3).max(bytes / 4));
 
     let limits = [
         (machine, "the machine's memory"),
         (of_cgroups(root), "the cgroup's limit"),
-        (usable_data, "two thirds of RLIMIT_DATA"),
+        (usable_data, "the usable part of RLIMIT_DATA"),
     ];
     let limits =
         limits.into_iter().filter_map(|(bytes, source)| Some(Limit { bytes: bytes?, source }));

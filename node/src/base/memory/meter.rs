@@ -16,7 +16,11 @@
 
 use super::Budget;
 
-/// A level of memory use, in percent of the budget.
+/// Memory that is set aside before the marks apply. When thousands of holds expire together, their changes and flushes
+/// briefly take about 45 MiB, which a share of a small budget would not cover.
+const BURST_BYTES: u64 = 32 << 20;
+
+/// A level of memory use, in percent of the budget without `BURST_BYTES`.
 #[derive(Clone, Copy)]
 struct Mark {
     used: u64,
@@ -86,9 +90,10 @@ impl Meter {
         let used_bytes = sample.resident.saturating_sub(reusable);
 
         let budget = self.budget;
+        let usable_bytes = budget.bytes - BURST_BYTES.min(budget.bytes / 4);
         let room_below = |mark: Mark| {
             let room = |percent: u64, bytes: u64| {
-                (budget.bytes / 100 * percent).cast_signed() - bytes.cast_signed()
+                (usable_bytes / 100 * percent).cast_signed() - bytes.cast_signed()
             };
             room(mark.used, used_bytes).min(room(mark.resident, sample.resident))
         };

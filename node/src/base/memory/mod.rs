@@ -22,8 +22,8 @@ use rowlock_raft_store::pressure::Floors;
 use self::limit::Limit;
 
 const MIB: u64 = 1 << 20;
-/// An idle node and its buffers take about half of this.
-pub const BUDGET_BYTES_MIN: u64 = 128 * MIB;
+/// The buffers of a busy node take about half of this.
+pub const BUDGET_BYTES_MIN: u64 = 192 * MIB;
 const BUDGET_BYTES_MAX: u64 = 16 << 40;
 /// Other programs may share a machine or a container. So without `--memory`, the caches are no larger than for this budget.
 const UNASKED_BYTES_MAX: u64 = 8 << 30;

@@ -64,7 +64,8 @@ fn container_under_cgroup_v1_finds_its_limit_at_the_top_of_the_mount() {
 
 #[test]
 fn data_limit_leaves_room_for_unused_address_space() {
-    assert_eq!(limit_with(&[], Some(3 * GIB)), 2 * GIB);
+    assert_eq!(limit_with(&[], Some(512 * MIB)), 312 * MIB);
+    assert_eq!(limit_with(&[], Some(64 * MIB)), 16 * MIB);
 }
 
 #[test]
@@ -82,7 +83,7 @@ fn size_takes_common_units_and_refuses_too_little() {
     assert_eq!("2GB".parse(), Ok(Size(2_000_000_000)));
 
     for (text, fault) in [
-        ("127MiB", "at least 128MiB"),
+        ("191MiB", "at least 192MiB"),
         ("512", "in bytes"),
         ("1.5GiB", "whole number"),
         ("-1GiB", "whole number"),
@@ -127,6 +128,12 @@ fn eviction_begins_before_the_alarm_and_the_alarm_does_not_flap() {
     assert_eq!([69, 71, 84].map(&mut check), [(false, false), (true, false), (true, false)]);
     assert_eq!([85, 84, 76].map(&mut check), [(true, true); 3]);
     assert_eq!([74, 84].map(&mut check), [(true, false); 2]);
+}
+
+#[test]
+fn smallest_budget_has_room_for_a_mass_expiry_at_the_alarm() {
+    let mut meter = Meter::new(Budget::new(Some(Size(192 * MIB)), None));
+    assert!(meter.read(Sample { resident: (192 - 45) * MIB, cached: 0 }).is_low);
 }
 
 #[test]
