@@ -204,16 +204,17 @@ async fn p6_late_charge_is_listed_until_its_refund_is_paid() {
     let list = "/organisations/me/late-charges";
     let charge = json!({"bookingId": held.id(), "provider": "bank", "intent": "p1"});
     http!(server, "shop" GET list => .charges == json!([charge]));
+    let report = format!("/reports/treasurer?event={}", shop.event);
     let row = json!({"kind": "charge", "resolved": false, "eventId": held.at("/eventId"), "reference": "p1",
         "currency": "USD", "amount": 80.0});
-    http!(server, "sue" GET "/reports/treasurer" => .unmatched == [row]);
+    http!(server, "sue" GET "{report}" => .unmatched == [row]);
 
     let by_hand = json!([{"id": "r1", "amountMinor": 8000, "status": "paid"}]);
     let recover = json!({"goal": "recover", "canDescribe": true, "intent": "p1"});
     let calls = [("describe", charged_payment(&held, &by_hand))];
     assert_eq!(run(&server, &held, recover, &calls).await.at("/outcome"), "refunded");
     http!(server, "shop" GET list => .charges len 0);
-    http!(server, "sue" GET "/reports/treasurer" => 200, .unmatched == null);
+    http!(server, "sue" GET "{report}" => 200, .unmatched == null);
 }
 
 #[tokio::test]

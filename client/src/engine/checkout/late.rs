@@ -140,9 +140,7 @@ impl Checkout {
             Box::pin(self.list_late_charge(true)).await;
         }
 
-        let (amount, currency) = (self.progress.amount, self.order.currency.clone());
-        Box::pin(self.report_late_charge(Open, amount, &currency)).await;
-        Ok(self.ask_to_refund_late(amount, currency, 0))
+        Ok(self.ask_to_refund_late(self.progress.amount, self.order.currency.clone(), 0))
     }
 
     /// Makes sure that a payment which can't buy the order keeps no money.
@@ -181,17 +179,18 @@ impl Checkout {
             Box::pin(self.close_late_charge(Refunded, &payment.currency)).await;
         } else {
             Box::pin(self.list_late_charge(true)).await;
+        }
 
-            // A pending refund needs no person. If it fails, recovery opens the entry again.
-            let (state, amount) = if left == 0 { (Refunded, payment.amount) } else { (Open, left) };
-            Box::pin(self.report_late_charge(state, amount, &payment.currency)).await;
+        // A pending refund needs no person. If it fails for good, recovery opens the entry again.
+        if left == 0 && !is_paid_back {
+            Box::pin(self.report_late_charge(Refunded, payment.amount, &payment.currency)).await;
         }
 
         if left == 0 {
             return self.end_refunded(is_paid_back).await;
         }
         if failed.len().max(self.progress.failures) >= REFUND_TRIES_MAX {
-            return Ok(self.leave_late_charge());
+            return Ok(Box::pin(self.leave_late_charge(left, &payment.currency)).await);
         }
         Ok(self.ask_to_refund_late(left, payment.currency.to_uppercase(), payment.refunds.len()))
     }
@@ -204,13 +203,19 @@ impl Checkout {
             _ => format!("{attempt_key}:late:{earlier}"),
         };
 
+        self.progress.late_refund = Some((amount, currency.clone()));
         let refund = Refund::new(key, self.order.id, 0, self.payment(), amount, currency);
         self.ask(Call::RefundUnrecorded(refund), Waiting::RefundLate)
     }
 
-    pub(super) fn after_late_refund(&mut self, result: CallResult) -> Next {
-        let CallResult::Id(reference) = result else { return self.leave_late_charge() };
-        self.ask(Call::Describe(self.payment()), Waiting::DescribeLateRefund { reference })
+    pub(super) async fn after_late_refund(&mut self, result: CallResult) -> Result<Next, Error> {
+        let requested = self.progress.late_refund.take();
+        let CallResult::Id(reference) = result else {
+            let whole = || (self.progress.amount, self.order.currency.clone());
+            let (amount, currency) = requested.unwrap_or_else(whole);
+            return Ok(Box::pin(self.leave_late_charge(amount, &currency)).await);
+        };
+        Ok(self.ask(Call::Describe(self.payment()), Waiting::DescribeLateRefund { reference }))
     }
 
     pub(super) async fn check_late_refund(
@@ -248,7 +253,10 @@ impl Checkout {
         })
     }
 
-    fn leave_late_charge(&self) -> Next {
+    /// Gives up for now, and shows the operator and the organisation the `amount` that the customer still lacks.
+    async fn leave_late_charge(&self, amount: u64, currency: &str) -> Next {
+        self.report_late_charge(Open, amount, currency).await;
+
         let (order, payment) = (self.order.id, self.payment());
         tracing::error!(%order, payment, "refunding a late charge failed; resume it again, or refund it by hand");
         Next::Unfinished

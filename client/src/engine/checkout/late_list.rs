@@ -8,6 +8,8 @@
 //! - Another process fills the page first: the entry goes to the next one that has room.
 //! - Two processes put one charge on different pages: it is read once, and removed from both.
 //! - The list of unmatched money can't be written: the charge stays on the shop's list, so `recover` writes it later.
+//! - A shop reports charges of attempts that an order never had, which only a restore can explain: they share one entry
+//!   of unmatched money, so that one order can't fill that list. It shows one unrefunded charge at a time.
 
 use std::collections::BTreeMap;
 
@@ -169,13 +171,23 @@ impl Checkout {
         currency: &str,
     ) -> bool {
         // The key names the entry, because a customer can send the payment's id in many spellings.
-        let key = payment_key(self.order.id, self.progress.attempt);
+        let is_known_attempt = self.progress.attempt <= self.order.details.attempt;
+        let key = if is_known_attempt {
+            payment_key(self.order.id, self.progress.attempt)
+        } else {
+            format!("{}:lost", self.order.id)
+        };
         let intent = intent(&self.provider, &self.payment());
         let entry = unmatched::entry(&self.order, &intent, amount, currency)
             .about(MoneyKind::LateCharge, &key);
 
         let is_same = |it: &LostSale| it.kind == entry.kind && it.reference == entry.reference;
-        let change = |known: Option<&LostSale>| changed_entry(known, &entry, state);
+        let change = |known: Option<&LostSale>| match known {
+            Some(other) if !is_known_attempt && other.payment != entry.payment => {
+                replaced_entry(other, &entry, state)
+            }
+            _ => changed_entry(known, &entry, state),
+        };
         let stored = Box::pin(unmatched::update(&self.order, is_same, change)).await;
         if let Err(error) = &stored {
             tracing::warn!(order = %self.order.id, %error, "listing a late charge as unmatched money failed");
@@ -203,4 +215,11 @@ fn changed_entry(
     let mut new = known.unwrap_or(now).changed(state, note, now.changed_ms);
     new.amount = now.amount;
     (!is_current).then_some(new)
+}
+
+/// Returns the entry that takes the place of another charge's; `None` unless only the new one needs a person.
+fn replaced_entry(other: &LostSale, now: &LostSale, state: LostSaleState) -> Option<LostSale> {
+    let mut new = now.changed(state, OPEN_NOTE, other.changed_ms.max(now.changed_ms));
+    new.number = other.number;
+    (other.state.is_settled() && !state.is_settled()).then_some(new)
 }

@@ -113,6 +113,9 @@ pub struct Progress {
     is_sum_checked: bool,
     /// Counts the failed calls of `create` and the requested refunds of a late charge, to limit their repeats.
     failures: usize,
+    /// The amount and the currency of a late charge's refund, while the provider is asked for it.
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Option::is_none"))]
+    late_refund: Option<(u64, String)>,
     /// The owed refunds that this checkout has tried.
     tried: Vec<RefundId>,
 }
@@ -209,7 +212,7 @@ impl Checkout {
             Waiting::DescribeResumed => Box::pin(self.resume(result)),
             Waiting::DescribeFenced => Box::pin(self.refund_fenced_charge(result)),
             Waiting::CancelLate => Box::pin(self.after_late_cancel(result)),
-            Waiting::RefundLate => Box::pin(async { Ok(self.after_late_refund(result)) }),
+            Waiting::RefundLate => Box::pin(self.after_late_refund(result)),
             Waiting::DescribeLateRefund { reference } => {
                 Box::pin(self.check_late_refund(reference, result))
             }

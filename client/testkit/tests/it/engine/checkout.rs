@@ -492,11 +492,13 @@ async fn p6_recover_refunds_more_late_charges_than_one_page_holds() {
         let outcomes = join_all(webhooks.iter().map(|id| buyer.resume(id))).await;
         assert_eq!(outcomes, ["unfinished"; 10]);
     }
+    // The order never had these attempts, so a shop could make up any number of them.
+    assert_eq!(buyer.unmatched().await, [(Open, TOTAL)]);
 
     buyer.bank.books().down = None;
     assert_eq!(buyer.recover().await.refunded, [buyer.order.id]);
     assert_eq!(buyer.bank.kept(), [0; CHARGES + 1]);
-    assert_eq!(buyer.unmatched().await, [(Refunded, TOTAL); CHARGES]);
+    assert_eq!(buyer.unmatched().await, [(Refunded, TOTAL)]);
     assert_eq!(buyer.recover().await, Recovered::default());
 }
 
