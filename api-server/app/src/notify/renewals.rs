@@ -74,9 +74,22 @@ async fn queue_mailing(
     app.email_queue.enqueue(&app.inventory, job).await
 }
 
+async fn queue_for_lost_date(app: &App, date: (EventId, &str), news: News) -> Result<(), Problem> {
+    if operations::is_available(app, date.0.slot()).await? {
+        return queue_mailing(app, date, news).await;
+    }
+
+    // Before version 5, the queue may go to a server that would find nobody for this mailing. It can write the emails.
+    let mut next = Some(0);
+    while let Some(after) = next {
+        next = Box::pin(queue_page(app, date, news, after)).await?;
+    }
+    Ok(())
+}
+
 impl Notifier {
-    /// Queues a mailing to the open renewals that have lost a cancelled event. It reads no other date, since the emails
-    /// to the event's buyers would wait for that date's shard too.
+    /// Queues a mailing to the open renewals that have lost a cancelled event. The mailing reads their other dates
+    /// later, or the emails to the event's buyers would wait for those shards too.
     pub(super) async fn notify_lost_date(&self, event: EventId) -> Result<(), Error> {
         let news = News::Changed { nonce: hash64(&event.0.to_be_bytes()), has_lost_date: true };
         let name = news.dedup_key(event);
@@ -89,7 +102,7 @@ impl Notifier {
             stored => stored?.ids(SEASONS)?,
         };
         for season in &seasons {
-            let queued = Box::pin(queue_mailing(&self.app, (event, season), news)).await;
+            let queued = Box::pin(queue_for_lost_date(&self.app, (event, season), news)).await;
             queued.map_err(|problem| unavailable(problem.code().as_str()))?;
         }
         self.lock_sent_keys().insert(name);

@@ -352,7 +352,7 @@ async fn date_that_was_left_out_is_named_until_it_has_the_plan() {
     }
 
     http!(server, "organiser" POST "/events/{last}/uncancel" => success);
-    http!(server, "organiser" PUT "/events/{last}/seat-map" with plan(1) => 200);
+    http!(server, "organiser" PUT "/events/{last}/seat-map" with plan(1) => 204);
     http!(server, "organiser" PUT "{path}" with plan(1) => 200, .remaining == 0, lacks "leftOut");
 }
 

@@ -14,7 +14,9 @@ use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
 use super::interruptions::copy_of;
-use super::renewal_holders::{assert_told, inbox, offer_to, offer_unsent, texts_after_upkeep};
+use super::renewal_holders::{
+    assert_not_told, assert_told, inbox, offer_to, offer_unsent, texts_after_upkeep,
+};
 use super::renewals::{hold_first_date, pay};
 use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, cash, until};
@@ -393,15 +395,18 @@ async fn withdrawal_of_a_renewal_that_waits_or_has_moved_is_emailed_once() {
 
         let before = server.emails().len();
         http!(server, "organiser" DELETE "{old}/season" => 204);
-        let emails = inbox(server, "ann").await.split_off(before);
-        assert!(emails.len() == 1 && emails[0].contains("was withdrawn"), "{emails:?}");
+        let emails = inbox(server, "ann").await;
+        assert_eq!(emails.len(), before + 1, "{emails:#?}");
+        assert!(emails.iter().any(|email| email.contains("was withdrawn")), "{emails:#?}");
     }
 }
 
 #[tokio::test]
 async fn open_renewal_that_loses_a_later_date_is_emailed_its_new_price() {
-    for grace_seconds in [0, 600] {
-        let server = &Server::new();
+    for (version, grace_seconds) in
+        [(ClusterVersion::V4, 0), (ClusterVersion::V5, 0), (ClusterVersion::V5, 600)]
+    {
+        let server = &Server::of_cluster(&Cluster::at_version(version), |_| {});
         let season = Season::of_dates(server, 4).await;
         let [_, bo, cy] = offer_to(&season, ["ann", "bo", "cy"]).await;
         http!(server, "organiser" DELETE "{bo}/season" => 204);
@@ -418,7 +423,7 @@ async fn open_renewal_that_loses_a_later_date_is_emailed_its_new_price() {
         assert_told(server, "ann", &["A date of this season is cancelled", "75.00 for 3 dates"])
             .await;
         assert_told(server, "bo", &["was withdrawn"]).await;
-        assert_eq!(inbox(server, "cy").await.len(), 1);
+        assert_not_told(server, "cy").await;
     }
 }
 

@@ -245,10 +245,11 @@ async fn email_of_a_cancellation_says_that_a_chargeback_has_lowered_or_absorbed_
         server.pay_as(&ticket, ticket.token()).await;
         http!(server, "organiser" POST "/bookings/{ticket}/chargebacks"
             {"reference": "case", "amount": taken, "reason": "fraud"} => 200);
-        let before = inbox(&server, "ann").await.len();
+        let before = inbox(&server, "ann").await;
 
         season.cancel(2).await;
-        let emails = inbox(&server, "ann").await.split_off(before);
+        let mut emails = inbox(&server, "ann").await;
+        emails.retain(|email| !before.contains(email));
         assert_eq!(emails.len(), 1, "{emails:#?}");
         for text in ["has been cancelled", "Your bank has already returned money", owed] {
             assert!(emails[0].contains(text), "{emails:#?}");

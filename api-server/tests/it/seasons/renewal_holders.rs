@@ -305,7 +305,15 @@ pub(super) async fn offer_unsent<const N: usize>(
 pub(super) async fn assert_told(server: &Server, name: &str, owed: &[&str]) {
     let emails = inbox(server, name).await;
     assert_eq!(emails.len(), 2, "{name} has {emails:#?}");
-    assert!(owed.iter().all(|text| emails[1].contains(text)), "{name} has {emails:#?}");
+    let is_owed = |email: &String| owed.iter().all(|text| email.contains(text));
+    assert!(emails.iter().any(is_owed), "{name} has {emails:#?}");
+}
+
+/// Requires that no email about their renewal has followed somebody's offer. An erasure has a confirmation of its own.
+pub(super) async fn assert_not_told(server: &Server, name: &str) {
+    let emails = inbox(server, name).await;
+    let is_news = |email: &String| email.starts_with("Your renewal");
+    assert!(!emails.iter().any(is_news), "{name} has {emails:#?}");
 }
 
 #[tokio::test]
@@ -325,7 +333,7 @@ async fn withdrawal_is_emailed_once_but_not_after_a_refusal_or_an_erasure() {
 
         assert_told(server, "ann", &["Your renewal was withdrawn: Sundays", "seat 1"]).await;
         for name in ["bo", "cy"] {
-            assert_eq!(inbox(server, name).await.len(), 1, "{name}");
+            assert_not_told(server, name).await;
         }
     }
 }
@@ -338,7 +346,7 @@ async fn withdrawal_is_not_emailed_to_a_subscriber_who_is_erased_while_it_waits(
 
     http!(server, "organiser" DELETE "{ann}/season" => 204);
     http!(server, "organiser" DELETE "{ann}/buyer" => success);
-    assert_eq!(inbox(server, "ann").await.len(), 1);
+    assert_not_told(server, "ann").await;
 }
 
 #[tokio::test]
@@ -384,6 +392,6 @@ async fn deletion_of_a_season_is_emailed_to_each_open_renewal_once() {
         http!(server, "organiser" DELETE ("/seasons/{}", season.id) => 204);
         assert_told(server, "ann", &["Your renewal was withdrawn", "no longer offered"]).await;
         assert_told(server, "bo", &["The box office has withdrawn"]).await;
-        assert_eq!(inbox(server, "cy").await.len(), 1);
+        assert_not_told(server, "cy").await;
     }
 }

@@ -2,7 +2,8 @@
 //!
 //! An offer's email can wait for days, in the feed or for its seller's budget. The attribute is that of the later automatic
 //! emails, whose times are far above both marks. The code handles these failures:
-//! - The renewal is withdrawn while its offer is being written: the first mark stands, so both emails are sent, or neither.
+//! - The renewal is withdrawn while its offer is being written: the first mark stands, so no offer follows a silent end.
+//! - An attempt to send the offer fails after its mark: it counts as sent, since a needless email does less harm than a lost one.
 //! - The season is older than cluster version 5: an earlier release may have sent offers without a mark, so all count as sent.
 
 use api_domain::owner::StoredOrder;
