@@ -8,6 +8,7 @@ use api_domain::places::AreaId;
 use api_domain::ticket;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use rowlock_client::timing::{Timing, record_cluster_error};
 use rowlock_client::types::Booking;
 use rowlock_client::{Error, Position, Refusal, UnavailableCode};
 use rowlock_proto::{ErrorCode, EventId, SeatId};
@@ -449,7 +450,7 @@ impl From<Error> for Problem {
             Error::Unavailable { reason } => {
                 // In an outage every request gets here, so the reason goes into the request's own, limited line.
                 tracing::debug!(reason, "the cluster can't answer");
-                rowlock_client::timing::record_cluster_error(reason);
+                record_cluster_error(reason);
                 Self::new(ErrorCode::Unavailable, not_done("the cluster can't answer now"))
             }
         }
@@ -474,6 +475,18 @@ impl From<Problem> for Response {
     fn from(problem: Problem) -> Self {
         problem.into_response()
     }
+}
+
+/// Awaits background work, and describes its problem for the log. A problem's own text is for callers: it may quote their
+/// input, and leaves out why the cluster could not answer.
+pub async fn with_cause<T>(work: impl Future<Output = Result<T, Problem>>) -> Result<T, String> {
+    let timing = Timing::starting_at(tokio::time::Instant::now());
+    let result = timing.clone().scope(work).await;
+
+    result.map_err(|problem| match timing.waited().cluster_error {
+        Some(reason) if is_outage(problem.code) => format!("{}: {reason}", problem.code),
+        Some(_) | None => problem.code.to_string(),
+    })
 }
 
 /// True if this code says that the request could not be served now, and had no effect.

@@ -7,6 +7,7 @@ use rowlock_client::{CLUSTER, Client, key};
 use rowlock_testing::run;
 use serde_json::{Value, json};
 
+use crate::support::Rowctl;
 use crate::support::playground::Playground;
 use crate::support::sale::make_events;
 use crate::support::shop::text;
@@ -114,13 +115,11 @@ async fn pause_that_cannot_be_done_says_why_and_changes_nothing() {
     pause(event, " ").exits(2).notes("must not be empty");
     pause(event, &"x".repeat(256)).exits(2).notes("at most 255 bytes");
 
-    let issued = cluster.json("cert issue read-only screen");
-    let state = cluster.state();
-    let (ca, cert, key) =
-        (text(&state, "/tls/ca"), text(&issued, "/certificate"), text(&issued, "/key"));
+    cluster.json("cert issue read-only screen");
+    let read_only = Rowctl::at(&cluster.dir, &cluster.addr(1))
+        .with_certificate("playground/certs", "read-only-screen");
     for line in [format!("event pause {event} --reason Storm"), "event list".to_owned()] {
-        let read_only = ["--tls-ca", ca, "--tls-cert", cert, "--tls-key", key];
-        run(cluster.command(&line).args(read_only)).exits(1).notes("read-only");
+        read_only.run(&line).exits(1).notes("read-only");
     }
     assert_eq!(hold(&client, event, 0).await, None);
 

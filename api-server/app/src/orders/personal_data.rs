@@ -6,7 +6,7 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use api_base::fault_log::Fault;
-use api_base::problem::Problem;
+use api_base::problem::{Problem, with_cause};
 use api_base::time;
 use api_domain::movements;
 use api_domain::owner::{Owner, StoredOrder, buyer_email};
@@ -235,7 +235,7 @@ async fn expire_on_duty(app: &App, days: u32, duties: &Duties) {
         duties.until_on_duty(LEASE_SHARD).await;
 
         let before_ms = time::now_ms().saturating_sub(u64::from(days) * DAY_MS);
-        let expired = expire(app, before_ms, &mut done).await.map_err(|problem| problem.code());
+        let expired = with_cause(expire(app, before_ms, &mut done).boxed()).await;
         app.faults.record(EXPIRING, "", &expired);
 
         tokio::time::sleep(if expired.is_ok() { DAY } else { RETRY_AFTER }).await;

@@ -4,10 +4,14 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use api_app::orders::renewals::upkeep;
 use api_app::orders::user_lists;
+use api_app::telemetry::request_log::{Head, Record, RequestLog};
+use api_base::problem::with_cause;
 use axum::body::Body;
-use axum::http::{Method, Request};
+use axum::http::{HeaderValue, Method, Request, Response};
 use futures_util::StreamExt as _;
+use rowlock_client::types::ShardId;
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
@@ -166,6 +170,43 @@ async fn outage_logs_ten_requests_of_a_route_and_counts_the_others() {
     pass(60 * SECOND).await;
     until("the count", async || !lines(&log, &["left out of the log"]).is_empty()).await;
     only_line(&log, &["left out of the log", "slow=0 failed=15"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn all_routes_together_get_100_lines_a_minute() {
+    let log = Log::default();
+    let _kept = log.keep();
+    let requests = RequestLog::default();
+    let failure = Response::builder().status(500).body(()).unwrap();
+    let fail_on_150_routes = || {
+        for number in 0..150 {
+            let route = format!("/{number}").leak();
+            let head =
+                Head { id: HeaderValue::from_static("a"), method: "GET", route, trace: None };
+            Record::begin(&requests, head).answered(&failure);
+        }
+    };
+
+    fail_on_150_routes();
+    assert_eq!(lines(&log, &[FAILED]).len(), 100);
+
+    tokio::time::sleep(61 * SECOND).await;
+    only_line(&log, &["left out of the log", "slow=0 failed=50"]);
+    fail_on_150_routes();
+    assert_eq!(lines(&log, &[FAILED]).len(), 200);
+}
+
+#[tokio::test]
+async fn background_work_keeps_the_reason_why_the_cluster_did_not_answer() {
+    let server = Server::new();
+    server.cluster.faults.down.store(true, Ordering::SeqCst);
+
+    let cause = with_cause(Box::pin(upkeep::round(&server.app, ShardId(0)))).await.unwrap_err();
+    let Err(rowlock_client::Error::Unavailable { reason }) = server.app.inventory.events().await
+    else {
+        panic!("the cluster is down");
+    };
+    assert_eq!(cause, format!("unavailable: {reason}"));
 }
 
 #[tokio::test]

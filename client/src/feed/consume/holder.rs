@@ -141,6 +141,9 @@ impl<'a> LeaseHolder<'a> {
         match client.lease_consumer(self.shard, name, holder, *lease).await {
             Ok(granted) => {
                 self.log_success(WRITING);
+                // A holder no longer reads the lease, so no read would end that fault.
+                self.log_success(READING);
+
                 let number = granted.value.lease.map_or(0, |lease| lease.number);
                 let after = granted.value.position;
                 self.turn.leased(asked, number, after);

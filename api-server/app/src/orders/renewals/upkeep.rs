@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use api_base::fault_log::Fault;
-use api_base::problem::Problem;
+use api_base::problem::{Problem, with_cause};
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, join_all};
 use rowlock_client::types::{OrganisationId, ShardId};
@@ -51,7 +51,7 @@ async fn run_rounds(app: &App, shard: ShardId) {
         app.reconciled_shards.until_on_duty(shard).await;
 
         let began = Instant::now();
-        let done = round(app, shard).boxed().await.map_err(|problem| problem.code());
+        let done = with_cause(round(app, shard).boxed()).await;
         app.faults.record(UPKEEP, format_args!("shard {}", shard.0), &done);
 
         let pause = (began.elapsed() * PAUSE_FACTOR).clamp(ROUND_INTERVAL, PAUSE_MAX);
@@ -94,8 +94,8 @@ pub async fn round(app: &App, shard: ShardId) -> Result<(), Problem> {
         if listed.renewal_deadline_ms().is_some() {
             Box::pin(follow_cancellations(app, &listed)).await?;
         }
-        let queued = Box::pin(reminders::queue_due(app, &listed)).await;
-        app.faults.record(QUEUEING, listed.id.as_str(), &queued.map_err(|problem| problem.code()));
+        let queued = with_cause(reminders::queue_due(app, &listed).boxed()).await;
+        app.faults.record(QUEUEING, listed.id.as_str(), &queued);
         Box::pin(seasons::deadline::settle(app, &listed)).await?;
     }
     Ok(())

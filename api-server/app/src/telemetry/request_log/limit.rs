@@ -93,21 +93,3 @@ impl RequestLog {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn many_routes_together_get_100_lines_a_minute() {
-        let log = RequestLog::default();
-        let routes: Vec<&str> = (0..150).map(|it| &*format!("/{it}").leak()).collect();
-        let admitted = || routes.iter().filter(|&&it| log.admit(Kind::Slow, "GET", it)).count();
-
-        assert_eq!([admitted(), admitted()], [100, 0]);
-        assert_eq!(log.lock().left_out, LeftOut { slow: 200, failed: 0 });
-
-        tokio::time::advance(WINDOW).await;
-        assert_eq!(admitted(), 100);
-    }
-}
