@@ -646,6 +646,7 @@ async fn fetch(
             Ok(map) => {
                 if let Some(dialer) = way.dialer() {
                     dialer.add_endpoints(&map.cluster, endpoints);
+                    dialer.confirm(addr);
                 }
                 return build(map, way, old).map_err(ConnectError::Unreachable);
             }

@@ -60,7 +60,7 @@ async fn rowctl_and_client_work_through_one_balanced_port() {
 
     let rowctl = cluster.rowctl(&cluster.balanced());
     rowctl.retry("status");
-    rowctl.run(&format!("booking list {event}")).exits(0).says("bkg-");
+    rowctl.run(&format!("booking list {event} --output json")).exits(0).says("bkg-");
     rowctl.json("backup create saved");
     rowctl.json("verify");
     rowctl.await_diagnosis(None);
@@ -80,7 +80,7 @@ async fn api_server_sells_through_one_balanced_port_and_all_nodes_hear_it() {
     let port = ports::reserve(1);
     let flags = format!(
         "{} --listen 127.0.0.1:{port} --cluster-endpoints {} --payment sandbox --token-key token.key \
-         --ticket-key ticket.key",
+         --ticket-key ticket.key --sandbox-ledger ledger.jsonl",
         tls_flags("certs", "api-shop"),
         cluster.balanced()
     );

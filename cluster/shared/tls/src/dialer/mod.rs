@@ -81,6 +81,11 @@ impl Dialer {
         }
     }
 
+    /// Records that a node has given the cluster's map at `address`, so that a later refusal there is the cluster's.
+    pub fn confirm(&self, address: &str) {
+        self.paths().confirm(address);
+    }
+
     /// Returns why the latest connection to a node's recorded address failed, unless it succeeded.
     pub fn failure(&self, address: &str) -> Option<String> {
         self.paths().failure(address).map(str::to_owned)
@@ -249,6 +254,7 @@ impl Dialer {
     }
 
     fn adopt_tunnel(&self, address: &str, relay: &Relay, connection: Connection) -> Connection {
+        self.confirm(&relay.address);
         if self.paths().connected(address, true) {
             let relay = &relay.address;
             tracing::info!(address, relay, "a node is reached only through a relay");

@@ -1,7 +1,7 @@
 //! Remembers how each node was last reached, and chooses the relays to ask. No I/O: time is an argument.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::time::Duration;
 
@@ -42,7 +42,8 @@ pub(super) struct RelayFailure {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Relay {
     pub(super) address: String,
-    /// True if this is no recorded address, as with a forwarded or balanced port.
+    /// True if this is no recorded address, as with a forwarded or balanced port, and has served the cluster before. An
+    /// endpoint that never has may belong to anybody by now.
     pub(super) is_stand_in: bool,
 }
 
@@ -80,6 +81,8 @@ pub(super) struct Paths {
     nodes: BTreeMap<String, Node>,
     /// The cluster of each address that the user gave.
     endpoints: BTreeMap<String, [u8; 16]>,
+    /// Addresses that have given a cluster's map, or have relayed to one of its nodes.
+    confirmed: BTreeSet<String>,
     /// For each address, the number of its latest direct connection. It is negative if that failed, so relays that
     /// fail take turns.
     ranks: BTreeMap<String, i64>,
@@ -104,19 +107,26 @@ impl Paths {
         self.endpoints.extend(endpoints.iter().map(|address| (address.clone(), cluster)));
     }
 
+    pub(super) fn confirm(&mut self, address: &str) {
+        self.confirmed.insert(address.to_owned());
+    }
+
     /// Returns `None` if `address` is no node's recorded address.
     pub(super) fn plan(&self, address: &str, now: Instant) -> Option<Plan> {
         let Node { target, head_start, outage, .. } = self.nodes.get(address)?;
         let is_paused = outage.as_ref().is_some_and(|outage| now < outage.paused_until);
 
-        let stand_ins = self.endpoints.iter().filter(|(address, cluster)| {
+        let endpoints = self.endpoints.iter().filter(|(address, cluster)| {
             **cluster == target.cluster && !self.nodes.contains_key(*address)
         });
         let others = self.nodes.iter().filter(|(_, other)| {
             other.target.cluster == target.cluster && other.target.node != target.node
         });
-        let mut relays: Vec<Relay> = stand_ins
-            .map(|(address, _)| Relay { address: address.clone(), is_stand_in: true })
+        let mut relays: Vec<Relay> = endpoints
+            .map(|(address, _)| Relay {
+                address: address.clone(),
+                is_stand_in: self.confirmed.contains(address),
+            })
             .chain(
                 others.map(|(address, _)| Relay { address: address.clone(), is_stand_in: false }),
             )

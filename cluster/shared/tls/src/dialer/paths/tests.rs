@@ -48,6 +48,18 @@ fn only_current_nodes_of_the_same_cluster_relay_and_are_relayed_to() {
 }
 
 #[test]
+fn endpoint_speaks_for_the_cluster_only_once_it_has_served_it() {
+    let (mut paths, now) = (five_nodes(), Instant::now());
+    paths.add_endpoints(CLUSTER, &["stale".to_owned(), "tunnel".to_owned()]);
+    paths.confirm("tunnel");
+    paths.confirm("b");
+
+    let relays = paths.plan("a", now).unwrap().relays;
+    let kinds: Vec<_> = relays.iter().map(|it| (it.address.as_str(), it.is_stand_in)).collect();
+    assert_eq!(kinds, [("stale", false), ("tunnel", true), ("b", false)]);
+}
+
+#[test]
 fn relays_are_seldom_asked_for_a_dead_node() {
     let (mut paths, began) = (five_nodes(), Instant::now());
     let timeout = io::Error::from(ErrorKind::TimedOut);
