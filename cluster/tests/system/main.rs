@@ -12,7 +12,6 @@ mod desk_ends;
 mod diagnosis;
 mod full_disk;
 mod halted_replicas;
-mod low_memory;
 mod maintenance;
 mod members;
 mod minimum_version;
