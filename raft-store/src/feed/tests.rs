@@ -8,7 +8,7 @@ use crate::engine::memory::MemEngine;
 
 const GROUP: ShardId = ShardId(3);
 
-fn changes(revisions: std::ops::RangeInclusive<u64>) -> Vec<Change> {
+fn changes(revisions: RangeInclusive<u64>) -> Vec<Change> {
     revisions
         .map(|revision| Change {
             revision,
