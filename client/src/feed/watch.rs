@@ -29,6 +29,11 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// Time after which silent replicas are no longer waited for.
 const ABSENCE_MAX: Duration = Duration::from_secs(20);
 
+/// Returns a revision that every shard has skipped in the last restore before `revision`.
+pub(super) const fn skipped_before(revision: u64) -> u64 {
+    restores(revision) * REVISIONS_SKIPPED - 1
+}
+
 /// Why a feed ended for good.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WatchError {
@@ -201,7 +206,7 @@ impl Watch {
     fn skip_old_cluster(&mut self, revision: u64, newest: u64) -> bool {
         let is_skipped = !self.crosses_restores && restores(revision) < restores(newest);
         if is_skipped {
-            self.skipped = Some(restores(newest) * REVISIONS_SKIPPED - 1);
+            self.skipped = Some(skipped_before(newest));
         }
         is_skipped
     }

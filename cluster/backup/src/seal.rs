@@ -54,7 +54,7 @@ pub struct Args {
     #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=3600))]
     drain_seconds: u64,
     /// Don't wait for this consumer (see `rowctl feed consumers`). From cluster version 5, it gets its remaining changes
-    /// from the successor, unless it is a feed archive. Repeatable.
+    /// from the successor, unless it is a feed archive or an export. Repeatable.
     #[arg(long, value_name = "CONSUMER")]
     abandon: Vec<String>,
     /// Seal although no `restore --take-over` is ready. The pause then lasts for a whole restore.

@@ -18,6 +18,9 @@ const LEASE: Duration = Duration::from_secs(15);
 
 /// Work on the changes of one shard.
 pub trait Work: Send {
+    /// True if it gets the changes that a restore has kept, some of which it may have got from the old cluster.
+    const CROSSES_RESTORES: bool = true;
+
     /// Deals with changes that follow one another. After a failure, or a restart, the last ones may come again.
     fn changes(
         &mut self,
@@ -128,6 +131,7 @@ impl<W: Work> Handle for Follower<W> {
     type Error = Failure;
 
     const BEGIN: Option<u64> = None;
+    const CROSSES_RESTORES: bool = W::CROSSES_RESTORES;
     /// Largest step. Small, since a step may come again after a failure.
     const STEP_MAX: usize = 512;
 

@@ -191,7 +191,7 @@ fn in_order(messages: &[Value]) -> BTreeMap<String, usize> {
 }
 
 #[tokio::test]
-async fn events_that_were_owed_at_a_restore_into_more_shards_keep_their_id_and_source() {
+async fn events_that_were_owed_at_a_restore_into_more_shards_come_first_with_their_id_and_source() {
     let old = Playground::start("--nodes 1 --apis 0 --shards 2");
     let client = old.client().await;
     let events = make_events(&client, 4, 10).await;
@@ -211,7 +211,7 @@ async fn events_that_were_owed_at_a_restore_into_more_shards_keep_their_id_and_s
         let line = format!("feed publish --dead-letters {name}/letters --nats {}", nats.url());
         let _publisher = cluster.spawn(&line);
         caught_up(&cluster.client().await, "events-nats").await;
-        BTreeSet::from_iter(nats.read().iter().map(|message| message["event"].to_string()))
+        Vec::from_iter(nats.read().iter().map(|message| message["event"].to_string()))
     };
     let original = publish(&old, "old-broker").await;
     assert_eq!(original.len(), 4 * events.len());
@@ -219,14 +219,16 @@ async fn events_that_were_owed_at_a_restore_into_more_shards_keep_their_id_and_s
     let new = old.sibling("new");
     new.up("--nodes 1 --apis 0 --restore backup --shards 3 --allow-outbound").exits(0);
     let client = new.client().await;
-    trade(&client, events[0], 2).await;
+    for &event in &events {
+        trade(&client, event, 2).await;
+    }
     let published = publish(&new, "new-broker").await;
 
     let id = client.map().cluster.map(|byte| format!("{byte:02x}")).concat();
     let own_source = format!("/rowlock/{id}/");
-    let (later, owed): (BTreeSet<_>, BTreeSet<_>) =
-        published.into_iter().partition(|event| event.contains(&own_source));
-    assert_eq!((owed, later.len()), (original, 4));
+    let (owed, later) = published.split_at(original.len());
+    assert_eq!(BTreeSet::from_iter(owed), BTreeSet::from_iter(&original));
+    assert!(later.len() == 4 * events.len() && later.iter().all(|it| it.contains(&own_source)));
 }
 
 #[tokio::test]

@@ -17,7 +17,7 @@
 //!   limit its pin is broken, and it gets `Compacted`: an abandoned consumer must not fill the disk.
 
 use std::collections::VecDeque;
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, RangeInclusive};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -31,7 +31,7 @@ pub use self::run::{ChangeBytes, SLICE_CHANGES_MAX, Slice};
 pub(crate) use self::run::{Encoded, Run, slices};
 use crate::engine::fault::{Disk, Fault};
 use crate::engine::keys::{self, Generation, KeyRange, Space};
-use crate::engine::{Batch, checksum};
+use crate::engine::{Batch, View, checksum};
 
 pub mod audit;
 mod run;
@@ -294,33 +294,6 @@ impl Rows {
         self.floor = floor;
     }
 
-    /// Returns the revision after which all changes are from `time_ms` or later. It goes back neither beyond the floor
-    /// nor beyond a restore, and is `None` if the newest change is older.
-    pub(crate) fn revision_before(
-        &self,
-        disk: &Disk,
-        group: ShardId,
-        generation: Generation,
-        time_ms: u64,
-    ) -> Result<Option<u64>, Fault> {
-        let mut found = None;
-        for &(last, _) in self.rows.iter().rev() {
-            let stored = disk.get(Space::Feed, &keys::feed(group, generation, last))?;
-            let row = decode_stored_row(&stored.unwrap_or_default());
-            let row = row.map_err(|error| disk.raise_damage("read a feed", error))?;
-            let Row::Changes(changes) = row else { break };
-
-            let older = changes.partition_point(|change| change.time_ms < time_ms);
-            if let Some(first) = changes.get(older) {
-                found = Some(self.floor.max(first.revision - 1));
-            }
-            if older > 0 {
-                break;
-            }
-        }
-        Ok(found)
-    }
-
     /// Adds the rows of `runs` to the batch, and deletes those that retention no longer covers and no consumer needs,
     /// given the consumers' `positions`. Past a limit, rows are deleted even if a consumer needs them, which leaves it
     /// behind.
@@ -416,6 +389,34 @@ fn decode_stored_row(stored: &[u8]) -> Result<Row, Corruption> {
         }
         Err(error) => Err(error.into()),
     }
+}
+
+/// Returns the first of `revisions` whose next change is from `time_ms` or later, or else the last of them.
+pub(crate) fn revision_before(
+    disk: &Disk,
+    view: &mut dyn View,
+    (group, generation): (ShardId, Generation),
+    revisions: RangeInclusive<u64>,
+    time_ms: u64,
+) -> Result<u64, Fault> {
+    // The time of changes never goes back. Revisions that a restore has skipped count as old.
+    let (mut low, mut high) = revisions.into_inner();
+    while low < high {
+        let middle = low.midpoint(high);
+        let page = view.rows(Space::Feed, &keys::feed_after(group, generation, middle), 1);
+        let page = page.map_err(|error| disk.raise("read a feed", error))?;
+        let row = page.rows.first().map(|(_, stored)| decode_stored_row(stored)).transpose();
+        let row = row.map_err(|error| disk.raise_damage("read a feed", error))?;
+
+        let is_recent = match row {
+            Some(Row::Changes(changes)) => {
+                changes.iter().any(|next| next.revision == middle + 1 && next.time_ms >= time_ms)
+            }
+            Some(Row::Gap { .. }) | None => false,
+        };
+        (low, high) = if is_recent { (low, middle) } else { (middle + 1, high) };
+    }
+    Ok(low)
 }
 
 /// Reads up to `max` changes after `revision` from disk. A short result does not mean that there are no more.

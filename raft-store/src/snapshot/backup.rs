@@ -29,9 +29,11 @@ use rowlock_proto::version::ClusterVersion;
 use rowlock_types::lifecycle::CANCELLATION_GRACE_MS_MAX;
 
 use super::{
-    Error, Received, SnapshotData, SnapshotReader, SnapshotReceiver, current, state_prefix,
+    BuiltSnapshot, Error, Received, SnapshotData, SnapshotReader, SnapshotReceiver, current,
+    state_prefix,
 };
 use crate::engine::Batch;
+use crate::engine::fault::Disk;
 use crate::engine::keys::{Generation, KeyRange, Space};
 use crate::feed::{self, audit};
 use crate::raft::types::{
@@ -44,6 +46,8 @@ use crate::state::group::Group;
 const RESTORE_LEADER: LeaderId = LeaderId { term: 1, node_id: 0 };
 /// Allowance for the time between a change and the acknowledgement of a consumer that keeps up.
 const CONSUMER_LAG_MS: u64 = 10_000;
+/// A backup has the changes of this time even if they are acknowledged, since other shards may end that much earlier.
+const RECENT_CHANGES_MS: u64 = 5 * 60 * 1_000;
 
 /// Returns true if backups of this version have a feed. Programs of earlier versions refuse such a backup, and can't read
 /// a feed with a gap, which they would find after a rollback.
@@ -104,8 +108,25 @@ pub(crate) fn save(group: &Group) -> Result<(BackupPoint, SnapshotReader), Error
     let version = built.record(RecordKey::Version)?;
     let version = version.map(|record| VersionRecord::decode(&record)).transpose()?;
     let has_feed = has_feed(version.unwrap_or_default());
-    let feed_floor = has_feed.then(|| built.feed_floor_to_save()).transpose()?;
-    Ok((point, SnapshotReader::new(built, feed_floor)?))
+    let floor = has_feed.then(|| feed_floor(&group.disk, &mut built, clock_ms)).transpose()?;
+    Ok((point, SnapshotReader::new(built, floor)?))
+}
+
+/// Returns the revision after which the backup of a state at `clock_ms` has the feed.
+pub(super) fn feed_floor(
+    disk: &Disk,
+    built: &mut BuiltSnapshot,
+    clock_ms: u64,
+) -> Result<u64, Error> {
+    let Some(slowest) = built.consumer_positions()?.into_iter().min() else {
+        return Ok(built.applied.revision);
+    };
+
+    // A consumer that has missed changes is still owed the rest, and no other replica will have them.
+    let kept = built.applied.feed_floor;
+    let (rows, finished) = ((built.group, built.applied.generation), kept..=slowest.max(kept));
+    let since_ms = clock_ms.saturating_sub(RECENT_CHANGES_MS);
+    Ok(feed::revision_before(disk, &mut *built.view, rows, finished, since_ms)?)
 }
 
 impl SnapshotReceiver {
@@ -246,9 +267,12 @@ fn rewind_consumers(
 ) -> Result<(), Error> {
     let Received { group, generation, feed: Some(feed), .. } = received else { return Ok(()) };
     let since_ms = moment_ms.saturating_sub(CONSUMER_LAG_MS);
-    let Some(revision) = feed.revision_before(&group.disk, group.id, *generation, since_ms)? else {
+    let (mut view, all) = (group.disk.view()?, feed.usage().floor..=feed.newest());
+    let revision =
+        feed::revision_before(&group.disk, &mut *view, (group.id, *generation), all, since_ms)?;
+    if revision == feed.newest() {
         return Ok(());
-    };
+    }
 
     for consumer in consumers.by_name.values_mut().filter(|it| it.moved_ms > moment_ms) {
         consumer.position = consumer.position.min(revision);

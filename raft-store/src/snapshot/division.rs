@@ -30,7 +30,7 @@ use rowlock_core::division::{Division, Shards, shard_of};
 use rowlock_proto::shard::ShardId;
 use rowlock_proto::version::ClusterVersion;
 
-use super::backup::has_feed;
+use super::backup::{feed_floor, has_feed};
 use super::{
     BackupPoint, BuiltSnapshot, CHUNK_BYTES_MAX, END, Error, FEED, HEAD, ROWS, chunk, put_row,
     state_prefix,
@@ -195,7 +195,8 @@ impl Divider {
 
         if has_feed(version) {
             for (shard, built) in (0..).map(ShardId).zip(&mut saved) {
-                let floor = built.feed_floor_to_save()?;
+                let number = shard.0 as usize;
+                let floor = feed_floor(&old[number].group.disk, built, points[number].clock_ms)?;
                 let before = self.feeds.insert(shard, floor..=built.applied.revision);
                 let after = before.filter(|it| it.contains(&floor)).map_or(floor, |it| *it.end());
                 streams.put_feed(shard, built, floor, after)?;

@@ -161,13 +161,6 @@ impl BuiltSnapshot {
         let positions = self.consumer_positions()?.into_iter();
         Ok(positions.filter(|&position| position >= self.applied.feed_floor).min())
     }
-
-    /// Returns the revision after which a backup has the feed. A consumer that has missed changes is still owed the rest,
-    /// and no other replica will have them.
-    fn feed_floor_to_save(&mut self) -> Result<u64, Error> {
-        let slowest = self.consumer_positions()?.into_iter().min();
-        Ok(slowest.unwrap_or(self.applied.revision).max(self.applied.feed_floor))
-    }
 }
 
 impl fmt::Debug for BuiltSnapshot {

@@ -4,8 +4,7 @@
 //! add no changes to it. The code handles these failures:
 //! - A write fails, arrives late, or comes from a server that has lost its lease: a bookmark names only what has been
 //!   sent, so an old one causes repeats, and never a gap.
-//! - The cluster is restored or divided: changes keep their revisions and new ones are above all earlier ones, so a
-//!   bookmark stays true. A division may give it another name, which causes repeats.
+//! - The cluster is restored or divided: lanes ignore their old bookmarks, and go on at the consumer's position.
 
 use std::cmp::Ordering;
 use std::time::Duration;

@@ -10,7 +10,9 @@ use api_app::delivery::email_queue::Priority;
 use api_app::notify::{self, Lanes, Transport};
 use api_base::email::{Email, Failure, Fault, Mailer};
 use futures_util::future::{BoxFuture, select};
+use rowlock_client::CLUSTER;
 use rowlock_client::consume::Handle as _;
+use rowlock_client::key::request_key;
 use rowlock_client::types::ShardId;
 use rowlock_facts::attributes;
 use rowlock_facts::attributes::keys::notified::PERSONAL;
@@ -554,6 +556,24 @@ async fn restored_cluster_finishes_a_mailing_and_lets_new_tickets_overtake_it() 
 
     post.gate.close();
     until("all fans", async || BTreeSet::from_iter(post.recipients()).len() == 31).await;
+}
+
+#[tokio::test]
+async fn bookmark_from_before_a_restore_skips_no_ticket() {
+    let post = Post::holding_fans();
+    let old = post.server(&Cluster::new());
+    old.cluster.register_consumer(SHARD, "letters", None).await.unwrap();
+    Order::new(&old).await;
+
+    // The lane has left the email in the queue of a shard that was saved a moment earlier.
+    let client = &old.app.inventory;
+    let holder = Notified::of("letters", SHARD, |slot| client.shard_of(slot));
+    let patch = attributes::Patch::default().set(PERSONAL, old.cluster.revision().await);
+    attributes::write(client, holder, patch, CLUSTER, request_key()).await.unwrap();
+
+    let restored = post.server(&old.cluster.restored().await);
+    let _loops = notify::start(&restored.app, &[Transport::Email], &CancellationToken::new());
+    post.until_accepted(ANN, 1).await;
 }
 
 #[tokio::test]

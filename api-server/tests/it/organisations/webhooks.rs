@@ -259,7 +259,10 @@ async fn lagging_endpoint_gets_its_messages_from_before_and_after_a_restore_in_o
     let mut sold = hall.sell_while_lagging(&receiver).await.to_vec();
 
     hall.restore().await;
-    sold.push(hall.sell(3).await);
+    let free =
+        http!(hall.server(), "zoe" GET ("/events/{}/seats?status=AVAILABLE", hall.world.event));
+    let seat = hall.world.seats.iter().position(|it| it == free.text_at("/seats/0/id"));
+    sold.push(hall.sell(seat.unwrap()).await);
     hall.tell_news().await;
     hall.try_again().await;
 

@@ -36,7 +36,7 @@ pub use self::job::Job;
 pub use self::preference::{LeaseStatus, Preference};
 use self::turn::Step;
 use crate::fault_log::Fault;
-use crate::feed::watch::{Watch, WatchError};
+use crate::feed::watch::{Watch, WatchError, skipped_before};
 use crate::model::error::Error;
 use crate::model::types::Change;
 use crate::transport::client::Client;
@@ -77,6 +77,10 @@ pub trait Handle: Send {
     /// True if the changes that a restore has kept are handled, and [`Self::restored`] follows them. If the restore added
     /// shards, they may be about events that are in another shard now. False if [`Self::read_anew`] is called instead.
     const CROSSES_RESTORES: bool = true;
+
+    /// True if no shard goes beyond a restore until the consumer has handled the earlier changes of all shards. Otherwise
+    /// an event's old changes could follow its new ones.
+    const KEEPS_ORDER: bool = true;
 
     /// Handles consecutive changes. If that fails they come again, and changes that were handled may come again too.
     fn changes(
@@ -284,6 +288,11 @@ async fn work<H: Handle>(
         Err(_) => return,
         Ok(Ok(batch)) if restores(feed.after()) > restores(after) => {
             let began = batch.changes().first().map_or(feed.after(), |first| first.revision - 1);
+            if H::KEEPS_ORDER && !Box::pin(await_other_shards(holder, began, until)).await {
+                *watch = None;
+                return;
+            }
+
             match holder.alongside(handler.restored(shard, began)).await {
                 Some(Ok(())) => {
                     record_handled(holder, began);
@@ -330,6 +339,28 @@ async fn work<H: Handle>(
             holder.turn.failed(Instant::now());
         }
     }
+}
+
+/// Returns true if the consumer has handled all changes of the other shards from before the restore at `began`. If not,
+/// it pauses, at most `until` then.
+async fn await_other_shards(holder: &mut LeaseHolder<'_>, began: u64, until: Instant) -> bool {
+    const PAUSE: Duration = Duration::from_millis(200);
+
+    // The other shards wait for this position. It is still before the restore, so a successor is told of that too.
+    let finished = skipped_before(began);
+    holder.turn.handled(finished);
+
+    let (client, name, own) = (&holder.client, &holder.consumer.name, holder.shard);
+    for shard in (0..client.shard_count()).map(ShardId).filter(|shard| *shard != own) {
+        let found = tokio::time::timeout_at(until, client.consumers(shard)).await;
+        let has_finished = matches!(found, Ok(Ok(all))
+            if all.value.iter().all(|it| it.name != *name || it.position >= finished));
+        if !has_finished {
+            tokio::time::sleep_until(until.min(Instant::now() + PAUSE)).await;
+            return false;
+        }
+    }
+    true
 }
 
 /// Handles changes step by step; `None` once the lease is lost.

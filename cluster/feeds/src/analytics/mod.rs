@@ -200,6 +200,9 @@ struct Exporter {
 }
 
 impl Work for Exporter {
+    // Steps have no ids, so those that the old cluster's export has too would count twice.
+    const CROSSES_RESTORES: bool = false;
+
     async fn changes(&mut self, shard: ShardId, changes: &[Change]) -> anyhow::Result<()> {
         let last = self.journal.last();
         let new: Vec<&Change> = changes.iter().filter(|change| change.revision > last).collect();

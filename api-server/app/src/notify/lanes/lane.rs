@@ -8,6 +8,7 @@ use rowlock_client::types::{Change, ShardId};
 use rowlock_client::{Error, Watch};
 use rowlock_facts::attributes::names::Notified;
 use rowlock_facts::attributes::{AttributesOf, Patch};
+use rowlock_proto::backup::restores;
 
 use super::STEP_MAX;
 use super::class::Class;
@@ -57,9 +58,11 @@ impl Lane {
         }
     }
 
-    /// Continues where the last holder of the lease stopped.
-    pub(super) fn resume(&mut self, stored: &AttributesOf<Notified>) {
-        self.position = stored.get_or_log(self.class.bookmark()).unwrap_or(0);
+    /// Continues where the last holder of the lease stopped, in a shard whose revision is `newest`.
+    pub(super) fn resume(&mut self, stored: &AttributesOf<Notified>, newest: u64) {
+        // A bookmark from before a restore may count emails as queued that the queue's shard has lost.
+        let bookmark = stored.get_or_log(self.class.bookmark());
+        self.position = bookmark.filter(|&it| restores(it) == restores(newest)).unwrap_or(0);
         self.attempted = self.position;
     }
 

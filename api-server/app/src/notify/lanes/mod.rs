@@ -59,6 +59,7 @@ pub const FINISH_TIME_MAX: Duration = Duration::from_secs(20);
 #[derive(Clone, Debug)]
 pub struct Lanes {
     notifier: Notifier,
+    shard: ShardId,
     bookmarks: Bookmarks,
     /// False until the bookmarks are read under the current lease.
     has_resumed: bool,
@@ -79,6 +80,7 @@ impl Lanes {
             .map(|class| Lane::new(class, shard, &notifier, &bookmarks));
         Self {
             notifier,
+            shard,
             bookmarks,
             has_resumed: false,
             busy: Arc::default(),
@@ -100,8 +102,9 @@ impl Lanes {
 
     async fn resume(&mut self) -> Result<(), Error> {
         let stored = self.bookmarks.read().await?;
+        let newest = self.notifier.app.inventory.consumers(self.shard).await?.at.revision;
         for lane in [&mut self.personal, &mut self.automatic, &mut self.mass] {
-            lane.resume(&stored);
+            lane.resume(&stored, newest);
         }
         self.has_resumed = true;
         Ok(())
@@ -188,6 +191,8 @@ impl Handle for Lanes {
     // One sale at a time would fall thousands of changes behind.
     const MERGES_BACKLOG: bool = true;
     const BEGIN: Option<u64> = Notifier::BEGIN;
+    // Each email is written from the booking as it is then, and no ticket may wait for another shard's mailing.
+    const KEEPS_ORDER: bool = false;
 
     fn lease_began(&mut self, _: ShardId) {
         self.has_resumed = false;

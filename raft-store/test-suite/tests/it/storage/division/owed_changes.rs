@@ -9,21 +9,23 @@
 
 use std::sync::Arc;
 
-use openraft::RaftSnapshotBuilder as _;
 use openraft::storage::RaftStateMachine as _;
+use openraft::{EntryPayload, RaftSnapshotBuilder as _};
 use rowlock_core::State;
 use rowlock_proto::backup::REVISIONS_SKIPPED;
 use rowlock_proto::ids::EventId;
 use rowlock_proto::shard::Slot;
 use rowlock_raft_store::engine::memory::MemEngine;
 use rowlock_raft_store::feed::{self, READ_CHANGES_MAX};
+use rowlock_raft_store::manual_driver;
 use rowlock_raft_store::snapshot::{CHUNK_BYTES_MAX, Divider, Restore};
 use rowlock_raft_store::state_machine::StateHandle;
-use rowlock_types::{Change, CommandKind, ConsumerCommand};
+use rowlock_raft_store::types::Entry;
+use rowlock_types::{Batch, Change, CommandKind, ConsumerCommand};
 
 use super::{Cluster, LOSSLESS, LOSSY, events, round, stage};
 use crate::fixture;
-use crate::storage::replica::run;
+use crate::storage::replica::{log_id, payload, run, system};
 
 const NAME: &str = "letters";
 /// A restore to a moment after all acknowledgements.
@@ -96,6 +98,19 @@ impl Cluster {
         let acknowledge = ConsumerCommand::Acknowledge { name, holder, lease, revision };
         self.apply(slot, CommandKind::Consumer(acknowledge)).await;
         assert_eq!(position(self.at(slot)), revision);
+    }
+
+    /// Lets so much time pass in the first shard that no change is recent any more.
+    async fn wait(&mut self) {
+        let (name, holder) = (NAME.to_owned(), "nobody".to_owned());
+        let idle = CommandKind::Consumer(ConsumerCommand::Yield { name, holder, lease: 1 });
+        let group = &mut self.groups[0];
+        let stamp_ms = group.state.progress().clock_ms + 301_000;
+        let batch = payload(&Batch { stamp_ms, commands: vec![system(idle)] });
+
+        let log_id = log_id(2, group.state.applied_index().unwrap() + 1);
+        let entry = Entry { log_id, payload: EntryPayload::Normal(batch) };
+        manual_driver::apply(&mut group.machine, vec![entry]).await.unwrap();
     }
 
     async fn hold_everywhere(&mut self, seat: u32) {
@@ -175,6 +190,7 @@ fn owed_changes_outlive_a_restart_and_reach_the_other_replicas() {
 fn reader_stops_at_the_gap_and_is_told_whether_it_has_missed_anything() {
     run(async {
         let mut old = Cluster::with_consumer(1).await;
+        old.wait().await;
         old.hold(EventId(2), 1).await;
         let ended = old.at(first_slot()).progress().revision;
         let mut new = old.restored_as(LATE).await;
@@ -194,7 +210,7 @@ fn reader_stops_at_the_gap_and_is_told_whether_it_has_missed_anything() {
 }
 
 #[test]
-fn backup_has_no_feed_before_version_5_or_once_all_is_acknowledged() {
+fn backup_has_no_feed_before_version_5_or_once_all_is_long_acknowledged() {
     run(async {
         let mut old = Cluster::selling_at(4, Arc::new(MemEngine::new()), 1).await;
         old.register_consumer().await;
@@ -211,6 +227,7 @@ fn backup_has_no_feed_before_version_5_or_once_all_is_acknowledged() {
 
         let newest = old.at(first_slot()).progress().revision;
         old.acknowledge(first_slot(), newest).await;
+        old.wait().await;
         assert!(feed_chunks(old.at(first_slot())).is_empty());
     });
 }
@@ -262,6 +279,7 @@ fn rounds_add_new_changes_and_drop_acknowledged_ones_even_if_they_are_sent_twice
 
         // The consumer finishes, and then another begins with the oldest change, and is removed again.
         old.acknowledge(first_slot(), old.at(first_slot()).progress().revision).await;
+        old.wait().await;
         old.hold_everywhere(2).await;
         next_round(&old);
         let register = ConsumerCommand::Register { name: "new".to_owned(), after: Some(0) };
@@ -296,8 +314,6 @@ fn consumer_that_is_behind_in_one_shard_is_told_of_a_lossless_division_wherever_
 fn acknowledgement_after_the_restored_moment_is_taken_back() {
     run(async {
         let mut old = Cluster::with_consumer(1).await;
-        let retries = ConsumerCommand::Register { name: "retries".to_owned(), after: None };
-        old.apply(first_slot(), CommandKind::Consumer(retries)).await;
         old.hold(EventId(2), 1).await;
 
         // Each entry takes a tenth of a second, so the first hold is long before the moment.
