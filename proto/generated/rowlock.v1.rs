@@ -143,7 +143,17 @@ pub struct Retry {
 }
 /// Nested message and enum types in `Retry`.
 pub mod retry {
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Kind {
         Unspecified = 0,
@@ -2597,7 +2607,10 @@ pub struct Checksum {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Reply {
-    #[prost(oneof = "reply::Kind", tags = "1, 2, 3, 4, 5, 6, 240, 300, 364, 200, 220, 330, 260")]
+    #[prost(
+        oneof = "reply::Kind",
+        tags = "1, 2, 3, 4, 5, 6, 240, 300, 364, 200, 220, 330, 260"
+    )]
     pub kind: ::core::option::Option<reply::Kind>,
 }
 /// Nested message and enum types in `Reply`.
@@ -2653,7 +2666,17 @@ pub struct ScanOutcome {
 }
 /// Nested message and enum types in `ScanOutcome`.
 pub mod scan_outcome {
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Kind {
         Unspecified = 0,
@@ -2838,7 +2861,9 @@ pub struct Booking {
     pub purchase: ::core::option::Option<::prost::alloc::boxed::Box<PurchaseRecord>>,
     /// Only the root of a purchase has one.
     #[prost(message, optional, boxed, tag = "461")]
-    pub pending_change: ::core::option::Option<::prost::alloc::boxed::Box<PendingChange>>,
+    pub pending_change: ::core::option::Option<
+        ::prost::alloc::boxed::Box<PendingChange>,
+    >,
     /// Signs of fraud, if there are any.
     #[prost(message, optional, tag = "420")]
     pub risk: ::core::option::Option<RiskNote>,
@@ -4420,7 +4445,17 @@ pub struct PassesEnded {
 }
 /// Nested message and enum types in `PassesEnded`.
 pub mod passes_ended {
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Why {
         Unspecified = 0,
@@ -5186,7 +5221,10 @@ pub struct HoldAtDesk {
 pub struct TermsChanged {
     #[prost(bytes = "bytes", tag = "1")]
     pub event: ::prost::bytes::Bytes,
-    #[prost(oneof = "terms_changed::Kind", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14")]
+    #[prost(
+        oneof = "terms_changed::Kind",
+        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14"
+    )]
     pub kind: ::core::option::Option<terms_changed::Kind>,
 }
 /// Nested message and enum types in `TermsChanged`.
@@ -6984,10 +7022,10 @@ pub mod inventory_client {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
-        clippy::double_must_use
+        clippy::double_must_use,
     )]
-    use tonic::codegen::http::Uri;
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct InventoryClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -7026,13 +7064,14 @@ pub mod inventory_client {
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<
-                        <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
-                    >,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             InventoryClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -7076,13 +7115,21 @@ pub mod inventory_client {
             tonic::Response<tonic::codec::Streaming<super::AnswerBatch>>,
             tonic::Status,
         > {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Inventory/Exchange");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Inventory/Exchange",
+            );
             let mut req = request.into_streaming_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Inventory", "Exchange"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Inventory", "Exchange"));
             self.inner.streaming(req, path, codec).await
         }
         /// One call, for tools that can't hold a stream.
@@ -7090,13 +7137,21 @@ pub mod inventory_client {
             &mut self,
             request: impl tonic::IntoRequest<super::Call>,
         ) -> std::result::Result<tonic::Response<super::Answer>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Inventory/Execute");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Inventory/Execute",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Inventory", "Execute"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Inventory", "Execute"));
             self.inner.unary(req, path, codec).await
         }
         /// Streams the change feed of one shard from a revision on. Ends with an error `compacted` if the changes after
@@ -7108,13 +7163,21 @@ pub mod inventory_client {
             tonic::Response<tonic::codec::Streaming<super::WatchBatch>>,
             tonic::Status,
         > {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Inventory/Watch");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Inventory/Watch",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Inventory", "Watch"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Inventory", "Watch"));
             self.inner.server_streaming(req, path, codec).await
         }
         /// The cluster map: slots to shards, shards to replicas, nodes to addresses.
@@ -7122,13 +7185,21 @@ pub mod inventory_client {
             &mut self,
             request: impl tonic::IntoRequest<super::GetMapRequest>,
         ) -> std::result::Result<tonic::Response<super::ClusterMap>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Inventory/GetMap");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Inventory/GetMap",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Inventory", "GetMap"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Inventory", "GetMap"));
             self.inner.unary(req, path, codec).await
         }
     }
@@ -7141,7 +7212,7 @@ pub mod inventory_server {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
-        clippy::double_must_use
+        clippy::double_must_use,
     )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with InventoryServer.
@@ -7150,7 +7221,8 @@ pub mod inventory_server {
         /// Server streaming response type for the Exchange method.
         type ExchangeStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<super::AnswerBatch, tonic::Status>,
-            > + std::marker::Send
+            >
+            + std::marker::Send
             + 'static;
         /// Carries all regular traffic: many calls in flight on one stream, many calls in a message, answers in any order by
         /// call id. If a stream ends, its unanswered commands count as UNKNOWN, never as refused.
@@ -7166,7 +7238,8 @@ pub mod inventory_server {
         /// Server streaming response type for the Watch method.
         type WatchStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<super::WatchBatch, tonic::Status>,
-            > + std::marker::Send
+            >
+            + std::marker::Send
             + 'static;
         /// Streams the change feed of one shard from a revision on. Ends with an error `compacted` if the changes after
         /// `after` are no longer kept.
@@ -7201,7 +7274,10 @@ pub mod inventory_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -7256,18 +7332,22 @@ pub mod inventory_server {
                 "/rowlock.v1.Inventory/Exchange" => {
                     #[allow(non_camel_case_types)]
                     struct ExchangeSvc<T: Inventory>(pub Arc<T>);
-                    impl<T: Inventory> tonic::server::StreamingService<super::CallBatch> for ExchangeSvc<T> {
+                    impl<T: Inventory> tonic::server::StreamingService<super::CallBatch>
+                    for ExchangeSvc<T> {
                         type Response = super::AnswerBatch;
                         type ResponseStream = T::ExchangeStream;
-                        type Future =
-                            BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<tonic::Streaming<super::CallBatch>>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut =
-                                async move { <T as Inventory>::exchange(&inner, request).await };
+                            let fut = async move {
+                                <T as Inventory>::exchange(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -7296,13 +7376,21 @@ pub mod inventory_server {
                 "/rowlock.v1.Inventory/Execute" => {
                     #[allow(non_camel_case_types)]
                     struct ExecuteSvc<T: Inventory>(pub Arc<T>);
-                    impl<T: Inventory> tonic::server::UnaryService<super::Call> for ExecuteSvc<T> {
+                    impl<T: Inventory> tonic::server::UnaryService<super::Call>
+                    for ExecuteSvc<T> {
                         type Response = super::Answer;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::Call>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::Call>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut =
-                                async move { <T as Inventory>::execute(&inner, request).await };
+                            let fut = async move {
+                                <T as Inventory>::execute(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -7331,17 +7419,24 @@ pub mod inventory_server {
                 "/rowlock.v1.Inventory/Watch" => {
                     #[allow(non_camel_case_types)]
                     struct WatchSvc<T: Inventory>(pub Arc<T>);
-                    impl<T: Inventory> tonic::server::ServerStreamingService<super::WatchRequest> for WatchSvc<T> {
+                    impl<
+                        T: Inventory,
+                    > tonic::server::ServerStreamingService<super::WatchRequest>
+                    for WatchSvc<T> {
                         type Response = super::WatchBatch;
                         type ResponseStream = T::WatchStream;
-                        type Future =
-                            BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::WatchRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Inventory>::watch(&inner, request).await };
+                            let fut = async move {
+                                <T as Inventory>::watch(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -7370,16 +7465,21 @@ pub mod inventory_server {
                 "/rowlock.v1.Inventory/GetMap" => {
                     #[allow(non_camel_case_types)]
                     struct GetMapSvc<T: Inventory>(pub Arc<T>);
-                    impl<T: Inventory> tonic::server::UnaryService<super::GetMapRequest> for GetMapSvc<T> {
+                    impl<T: Inventory> tonic::server::UnaryService<super::GetMapRequest>
+                    for GetMapSvc<T> {
                         type Response = super::ClusterMap;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::GetMapRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut =
-                                async move { <T as Inventory>::get_map(&inner, request).await };
+                            let fut = async move {
+                                <T as Inventory>::get_map(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -7405,16 +7505,25 @@ pub mod inventory_server {
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(
-                        tonic::Status::GRPC_STATUS,
-                        (tonic::Code::Unimplemented as i32).into(),
-                    );
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -7893,10 +8002,10 @@ pub mod cluster_client {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
-        clippy::double_must_use
+        clippy::double_must_use,
     )]
-    use tonic::codegen::http::Uri;
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct ClusterClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -7935,13 +8044,14 @@ pub mod cluster_client {
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<
-                        <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
-                    >,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             ClusterClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -7981,11 +8091,18 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::StatusRequest>,
         ) -> std::result::Result<tonic::Response<super::StatusReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Cluster/Status");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Cluster/Status",
+            );
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Cluster", "Status"));
             self.inner.unary(req, path, codec).await
@@ -7995,13 +8112,21 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::DigestRequest>,
         ) -> std::result::Result<tonic::Response<super::DigestReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Cluster/ReplicaDigest");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Cluster/ReplicaDigest",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Cluster", "ReplicaDigest"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Cluster", "ReplicaDigest"));
             self.inner.unary(req, path, codec).await
         }
         /// Checks every invariant of a replica's state in full.
@@ -8009,9 +8134,14 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::AuditRequest>,
         ) -> std::result::Result<tonic::Response<super::AuditReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Cluster/Audit");
             let mut req = request.into_request();
@@ -8023,27 +8153,45 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::SharesRequest>,
         ) -> std::result::Result<tonic::Response<super::SharesReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Cluster/ListShares");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Cluster/ListShares",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Cluster", "ListShares"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Cluster", "ListShares"));
             self.inner.unary(req, path, codec).await
         }
         pub async fn transfer_leader(
             &mut self,
             request: impl tonic::IntoRequest<super::TransferLeaderRequest>,
-        ) -> std::result::Result<tonic::Response<super::TransferLeaderReply>, tonic::Status>
-        {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+        ) -> std::result::Result<
+            tonic::Response<super::TransferLeaderReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Cluster/TransferLeader");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Cluster/TransferLeader",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Cluster", "TransferLeader"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Cluster", "TransferLeader"));
             self.inner.unary(req, path, codec).await
         }
         /// Makes this node hand its shards to other leaders, now and after later elections and restarts, until it is undone.
@@ -8051,14 +8199,25 @@ pub mod cluster_client {
         pub async fn drain_leaders(
             &mut self,
             request: impl tonic::IntoRequest<super::DrainLeadersRequest>,
-        ) -> std::result::Result<tonic::Response<super::DrainLeadersReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+        ) -> std::result::Result<
+            tonic::Response<super::DrainLeadersReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Cluster/DrainLeaders");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Cluster/DrainLeaders",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Cluster", "DrainLeaders"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Cluster", "DrainLeaders"));
             self.inner.unary(req, path, codec).await
         }
         /// Compacts this node's store, and returns when that is done. Refused (FAILED_PRECONDITION) if the store is damaged,
@@ -8067,27 +8226,46 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::CompactRequest>,
         ) -> std::result::Result<tonic::Response<super::CompactReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Cluster/Compact");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Cluster/Compact",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Cluster", "Compact"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Cluster", "Compact"));
             self.inner.unary(req, path, codec).await
         }
         /// Records that this cluster is to take over from another, so that Status can report it.
         pub async fn set_take_over(
             &mut self,
             request: impl tonic::IntoRequest<super::SetTakeOverRequest>,
-        ) -> std::result::Result<tonic::Response<super::SetTakeOverReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+        ) -> std::result::Result<
+            tonic::Response<super::SetTakeOverReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Cluster/SetTakeOver");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Cluster/SetTakeOver",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Cluster", "SetTakeOver"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Cluster", "SetTakeOver"));
             self.inner.unary(req, path, codec).await
         }
         /// Clock sample, for other nodes' offset measurement.
@@ -8095,9 +8273,14 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::ClockRequest>,
         ) -> std::result::Result<tonic::Response<super::ClockReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Cluster/Clock");
             let mut req = request.into_request();
@@ -8108,14 +8291,25 @@ pub mod cluster_client {
         pub async fn accept_time(
             &mut self,
             request: impl tonic::IntoRequest<super::AcceptTimeRequest>,
-        ) -> std::result::Result<tonic::Response<super::AcceptTimeReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+        ) -> std::result::Result<
+            tonic::Response<super::AcceptTimeReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Cluster/AcceptTime");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Cluster/AcceptTime",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Cluster", "AcceptTime"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Cluster", "AcceptTime"));
             self.inner.unary(req, path, codec).await
         }
         /// Raises the cluster version of a shard that this node leads, for good. A version up to the minimum needs only the
@@ -8124,14 +8318,25 @@ pub mod cluster_client {
         pub async fn raise_version(
             &mut self,
             request: impl tonic::IntoRequest<super::RaiseVersionRequest>,
-        ) -> std::result::Result<tonic::Response<super::RaiseVersionReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+        ) -> std::result::Result<
+            tonic::Response<super::RaiseVersionReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Cluster/RaiseVersion");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Cluster/RaiseVersion",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Cluster", "RaiseVersion"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Cluster", "RaiseVersion"));
             self.inner.unary(req, path, codec).await
         }
         /// Drains leaders to other nodes and stops the process, as SIGTERM does.
@@ -8139,9 +8344,14 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::StopRequest>,
         ) -> std::result::Result<tonic::Response<super::StopReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Cluster/Stop");
             let mut req = request.into_request();
@@ -8158,7 +8368,7 @@ pub mod cluster_server {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
-        clippy::double_must_use
+        clippy::double_must_use,
     )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with ClusterServer.
@@ -8187,13 +8397,19 @@ pub mod cluster_server {
         async fn transfer_leader(
             &self,
             request: tonic::Request<super::TransferLeaderRequest>,
-        ) -> std::result::Result<tonic::Response<super::TransferLeaderReply>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<super::TransferLeaderReply>,
+            tonic::Status,
+        >;
         /// Makes this node hand its shards to other leaders, now and after later elections and restarts, until it is undone.
         /// It keeps its replicas, and still leads a shard that has no other healthy replica.
         async fn drain_leaders(
             &self,
             request: tonic::Request<super::DrainLeadersRequest>,
-        ) -> std::result::Result<tonic::Response<super::DrainLeadersReply>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<super::DrainLeadersReply>,
+            tonic::Status,
+        >;
         /// Compacts this node's store, and returns when that is done. Refused (FAILED_PRECONDITION) if the store is damaged,
         /// or the disk has no room for a copy of it.
         async fn compact(
@@ -8204,7 +8420,10 @@ pub mod cluster_server {
         async fn set_take_over(
             &self,
             request: tonic::Request<super::SetTakeOverRequest>,
-        ) -> std::result::Result<tonic::Response<super::SetTakeOverReply>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<super::SetTakeOverReply>,
+            tonic::Status,
+        >;
         /// Clock sample, for other nodes' offset measurement.
         async fn clock(
             &self,
@@ -8221,7 +8440,10 @@ pub mod cluster_server {
         async fn raise_version(
             &self,
             request: tonic::Request<super::RaiseVersionRequest>,
-        ) -> std::result::Result<tonic::Response<super::RaiseVersionReply>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<super::RaiseVersionReply>,
+            tonic::Status,
+        >;
         /// Drains leaders to other nodes and stops the process, as SIGTERM does.
         async fn stop(
             &self,
@@ -8249,7 +8471,10 @@ pub mod cluster_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -8304,15 +8529,21 @@ pub mod cluster_server {
                 "/rowlock.v1.Cluster/Status" => {
                     #[allow(non_camel_case_types)]
                     struct StatusSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::StatusRequest> for StatusSvc<T> {
+                    impl<T: Cluster> tonic::server::UnaryService<super::StatusRequest>
+                    for StatusSvc<T> {
                         type Response = super::StatusReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::StatusRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Cluster>::status(&inner, request).await };
+                            let fut = async move {
+                                <T as Cluster>::status(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -8341,9 +8572,13 @@ pub mod cluster_server {
                 "/rowlock.v1.Cluster/ReplicaDigest" => {
                     #[allow(non_camel_case_types)]
                     struct ReplicaDigestSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::DigestRequest> for ReplicaDigestSvc<T> {
+                    impl<T: Cluster> tonic::server::UnaryService<super::DigestRequest>
+                    for ReplicaDigestSvc<T> {
                         type Response = super::DigestReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::DigestRequest>,
@@ -8380,15 +8615,21 @@ pub mod cluster_server {
                 "/rowlock.v1.Cluster/Audit" => {
                     #[allow(non_camel_case_types)]
                     struct AuditSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::AuditRequest> for AuditSvc<T> {
+                    impl<T: Cluster> tonic::server::UnaryService<super::AuditRequest>
+                    for AuditSvc<T> {
                         type Response = super::AuditReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::AuditRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Cluster>::audit(&inner, request).await };
+                            let fut = async move {
+                                <T as Cluster>::audit(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -8417,16 +8658,21 @@ pub mod cluster_server {
                 "/rowlock.v1.Cluster/ListShares" => {
                     #[allow(non_camel_case_types)]
                     struct ListSharesSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::SharesRequest> for ListSharesSvc<T> {
+                    impl<T: Cluster> tonic::server::UnaryService<super::SharesRequest>
+                    for ListSharesSvc<T> {
                         type Response = super::SharesReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::SharesRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut =
-                                async move { <T as Cluster>::list_shares(&inner, request).await };
+                            let fut = async move {
+                                <T as Cluster>::list_shares(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -8455,11 +8701,15 @@ pub mod cluster_server {
                 "/rowlock.v1.Cluster/TransferLeader" => {
                     #[allow(non_camel_case_types)]
                     struct TransferLeaderSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::TransferLeaderRequest>
-                        for TransferLeaderSvc<T>
-                    {
+                    impl<
+                        T: Cluster,
+                    > tonic::server::UnaryService<super::TransferLeaderRequest>
+                    for TransferLeaderSvc<T> {
                         type Response = super::TransferLeaderReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::TransferLeaderRequest>,
@@ -8496,16 +8746,23 @@ pub mod cluster_server {
                 "/rowlock.v1.Cluster/DrainLeaders" => {
                     #[allow(non_camel_case_types)]
                     struct DrainLeadersSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::DrainLeadersRequest> for DrainLeadersSvc<T> {
+                    impl<
+                        T: Cluster,
+                    > tonic::server::UnaryService<super::DrainLeadersRequest>
+                    for DrainLeadersSvc<T> {
                         type Response = super::DrainLeadersReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::DrainLeadersRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut =
-                                async move { <T as Cluster>::drain_leaders(&inner, request).await };
+                            let fut = async move {
+                                <T as Cluster>::drain_leaders(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -8534,15 +8791,21 @@ pub mod cluster_server {
                 "/rowlock.v1.Cluster/Compact" => {
                     #[allow(non_camel_case_types)]
                     struct CompactSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::CompactRequest> for CompactSvc<T> {
+                    impl<T: Cluster> tonic::server::UnaryService<super::CompactRequest>
+                    for CompactSvc<T> {
                         type Response = super::CompactReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::CompactRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Cluster>::compact(&inner, request).await };
+                            let fut = async move {
+                                <T as Cluster>::compact(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -8571,16 +8834,23 @@ pub mod cluster_server {
                 "/rowlock.v1.Cluster/SetTakeOver" => {
                     #[allow(non_camel_case_types)]
                     struct SetTakeOverSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::SetTakeOverRequest> for SetTakeOverSvc<T> {
+                    impl<
+                        T: Cluster,
+                    > tonic::server::UnaryService<super::SetTakeOverRequest>
+                    for SetTakeOverSvc<T> {
                         type Response = super::SetTakeOverReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::SetTakeOverRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut =
-                                async move { <T as Cluster>::set_take_over(&inner, request).await };
+                            let fut = async move {
+                                <T as Cluster>::set_take_over(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -8609,15 +8879,21 @@ pub mod cluster_server {
                 "/rowlock.v1.Cluster/Clock" => {
                     #[allow(non_camel_case_types)]
                     struct ClockSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::ClockRequest> for ClockSvc<T> {
+                    impl<T: Cluster> tonic::server::UnaryService<super::ClockRequest>
+                    for ClockSvc<T> {
                         type Response = super::ClockReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::ClockRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Cluster>::clock(&inner, request).await };
+                            let fut = async move {
+                                <T as Cluster>::clock(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -8646,16 +8922,23 @@ pub mod cluster_server {
                 "/rowlock.v1.Cluster/AcceptTime" => {
                     #[allow(non_camel_case_types)]
                     struct AcceptTimeSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::AcceptTimeRequest> for AcceptTimeSvc<T> {
+                    impl<
+                        T: Cluster,
+                    > tonic::server::UnaryService<super::AcceptTimeRequest>
+                    for AcceptTimeSvc<T> {
                         type Response = super::AcceptTimeReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::AcceptTimeRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut =
-                                async move { <T as Cluster>::accept_time(&inner, request).await };
+                            let fut = async move {
+                                <T as Cluster>::accept_time(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -8684,16 +8967,23 @@ pub mod cluster_server {
                 "/rowlock.v1.Cluster/RaiseVersion" => {
                     #[allow(non_camel_case_types)]
                     struct RaiseVersionSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::RaiseVersionRequest> for RaiseVersionSvc<T> {
+                    impl<
+                        T: Cluster,
+                    > tonic::server::UnaryService<super::RaiseVersionRequest>
+                    for RaiseVersionSvc<T> {
                         type Response = super::RaiseVersionReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::RaiseVersionRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut =
-                                async move { <T as Cluster>::raise_version(&inner, request).await };
+                            let fut = async move {
+                                <T as Cluster>::raise_version(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -8722,15 +9012,21 @@ pub mod cluster_server {
                 "/rowlock.v1.Cluster/Stop" => {
                     #[allow(non_camel_case_types)]
                     struct StopSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::StopRequest> for StopSvc<T> {
+                    impl<T: Cluster> tonic::server::UnaryService<super::StopRequest>
+                    for StopSvc<T> {
                         type Response = super::StopReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::StopRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Cluster>::stop(&inner, request).await };
+                            let fut = async move {
+                                <T as Cluster>::stop(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -8756,16 +9052,25 @@ pub mod cluster_server {
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(
-                        tonic::Status::GRPC_STATUS,
-                        (tonic::Code::Unimplemented as i32).into(),
-                    );
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -8875,10 +9180,10 @@ pub mod diagnosis_client {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
-        clippy::double_must_use
+        clippy::double_must_use,
     )]
-    use tonic::codegen::http::Uri;
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct DiagnosisClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -8917,13 +9222,14 @@ pub mod diagnosis_client {
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<
-                        <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
-                    >,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             DiagnosisClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -8963,28 +9269,46 @@ pub mod diagnosis_client {
             &mut self,
             request: impl tonic::IntoRequest<super::MetricsRequest>,
         ) -> std::result::Result<tonic::Response<super::MetricsReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Diagnosis/Metrics");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Diagnosis/Metrics",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Diagnosis", "Metrics"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Diagnosis", "Metrics"));
             self.inner.unary(req, path, codec).await
         }
         /// Returns the events with the most commands in the last seconds, of the shards that this node has led.
         pub async fn busiest_events(
             &mut self,
             request: impl tonic::IntoRequest<super::BusiestEventsRequest>,
-        ) -> std::result::Result<tonic::Response<super::BusiestEventsReply>, tonic::Status>
-        {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+        ) -> std::result::Result<
+            tonic::Response<super::BusiestEventsReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Diagnosis/BusiestEvents");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Diagnosis/BusiestEvents",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Diagnosis", "BusiestEvents"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Diagnosis", "BusiestEvents"));
             self.inner.unary(req, path, codec).await
         }
         /// Returns the node's settings and recent log lines, without secrets and personal data.
@@ -8992,26 +9316,42 @@ pub mod diagnosis_client {
             &mut self,
             request: impl tonic::IntoRequest<super::CollectRequest>,
         ) -> std::result::Result<tonic::Response<super::CollectReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Diagnosis/Collect");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Diagnosis/Collect",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Diagnosis", "Collect"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Diagnosis", "Collect"));
             self.inner.unary(req, path, codec).await
         }
         pub async fn get_log_level(
             &mut self,
             request: impl tonic::IntoRequest<super::GetLogLevelRequest>,
         ) -> std::result::Result<tonic::Response<super::LogLevel>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Diagnosis/GetLogLevel");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Diagnosis/GetLogLevel",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Diagnosis", "GetLogLevel"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Diagnosis", "GetLogLevel"));
             self.inner.unary(req, path, codec).await
         }
         /// Changes the log filter until the duration has passed, or else until the next change or restart.
@@ -9019,13 +9359,21 @@ pub mod diagnosis_client {
             &mut self,
             request: impl tonic::IntoRequest<super::SetLogLevelRequest>,
         ) -> std::result::Result<tonic::Response<super::LogLevel>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Diagnosis/SetLogLevel");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Diagnosis/SetLogLevel",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Diagnosis", "SetLogLevel"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Diagnosis", "SetLogLevel"));
             self.inner.unary(req, path, codec).await
         }
     }
@@ -9038,7 +9386,7 @@ pub mod diagnosis_server {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
-        clippy::double_must_use
+        clippy::double_must_use,
     )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with DiagnosisServer.
@@ -9053,7 +9401,10 @@ pub mod diagnosis_server {
         async fn busiest_events(
             &self,
             request: tonic::Request<super::BusiestEventsRequest>,
-        ) -> std::result::Result<tonic::Response<super::BusiestEventsReply>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<super::BusiestEventsReply>,
+            tonic::Status,
+        >;
         /// Returns the node's settings and recent log lines, without secrets and personal data.
         async fn collect(
             &self,
@@ -9090,7 +9441,10 @@ pub mod diagnosis_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -9145,16 +9499,21 @@ pub mod diagnosis_server {
                 "/rowlock.v1.Diagnosis/Metrics" => {
                     #[allow(non_camel_case_types)]
                     struct MetricsSvc<T: Diagnosis>(pub Arc<T>);
-                    impl<T: Diagnosis> tonic::server::UnaryService<super::MetricsRequest> for MetricsSvc<T> {
+                    impl<T: Diagnosis> tonic::server::UnaryService<super::MetricsRequest>
+                    for MetricsSvc<T> {
                         type Response = super::MetricsReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::MetricsRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut =
-                                async move { <T as Diagnosis>::metrics(&inner, request).await };
+                            let fut = async move {
+                                <T as Diagnosis>::metrics(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -9183,11 +9542,15 @@ pub mod diagnosis_server {
                 "/rowlock.v1.Diagnosis/BusiestEvents" => {
                     #[allow(non_camel_case_types)]
                     struct BusiestEventsSvc<T: Diagnosis>(pub Arc<T>);
-                    impl<T: Diagnosis> tonic::server::UnaryService<super::BusiestEventsRequest>
-                        for BusiestEventsSvc<T>
-                    {
+                    impl<
+                        T: Diagnosis,
+                    > tonic::server::UnaryService<super::BusiestEventsRequest>
+                    for BusiestEventsSvc<T> {
                         type Response = super::BusiestEventsReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::BusiestEventsRequest>,
@@ -9224,16 +9587,21 @@ pub mod diagnosis_server {
                 "/rowlock.v1.Diagnosis/Collect" => {
                     #[allow(non_camel_case_types)]
                     struct CollectSvc<T: Diagnosis>(pub Arc<T>);
-                    impl<T: Diagnosis> tonic::server::UnaryService<super::CollectRequest> for CollectSvc<T> {
+                    impl<T: Diagnosis> tonic::server::UnaryService<super::CollectRequest>
+                    for CollectSvc<T> {
                         type Response = super::CollectReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::CollectRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut =
-                                async move { <T as Diagnosis>::collect(&inner, request).await };
+                            let fut = async move {
+                                <T as Diagnosis>::collect(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -9262,9 +9630,15 @@ pub mod diagnosis_server {
                 "/rowlock.v1.Diagnosis/GetLogLevel" => {
                     #[allow(non_camel_case_types)]
                     struct GetLogLevelSvc<T: Diagnosis>(pub Arc<T>);
-                    impl<T: Diagnosis> tonic::server::UnaryService<super::GetLogLevelRequest> for GetLogLevelSvc<T> {
+                    impl<
+                        T: Diagnosis,
+                    > tonic::server::UnaryService<super::GetLogLevelRequest>
+                    for GetLogLevelSvc<T> {
                         type Response = super::LogLevel;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::GetLogLevelRequest>,
@@ -9301,9 +9675,15 @@ pub mod diagnosis_server {
                 "/rowlock.v1.Diagnosis/SetLogLevel" => {
                     #[allow(non_camel_case_types)]
                     struct SetLogLevelSvc<T: Diagnosis>(pub Arc<T>);
-                    impl<T: Diagnosis> tonic::server::UnaryService<super::SetLogLevelRequest> for SetLogLevelSvc<T> {
+                    impl<
+                        T: Diagnosis,
+                    > tonic::server::UnaryService<super::SetLogLevelRequest>
+                    for SetLogLevelSvc<T> {
                         type Response = super::LogLevel;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::SetLogLevelRequest>,
@@ -9337,16 +9717,25 @@ pub mod diagnosis_server {
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(
-                        tonic::Status::GRPC_STATUS,
-                        (tonic::Code::Unimplemented as i32).into(),
-                    );
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -9483,7 +9872,17 @@ pub struct Frame {
 }
 /// Nested message and enum types in `Frame`.
 pub mod frame {
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Kind {
         Unspecified = 0,
@@ -9573,10 +9972,10 @@ pub mod raft_client {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
-        clippy::double_must_use
+        clippy::double_must_use,
     )]
-    use tonic::codegen::http::Uri;
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct RaftClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -9607,18 +10006,22 @@ pub mod raft_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> RaftClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> RaftClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<
-                        <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
-                    >,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             RaftClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -9660,9 +10063,14 @@ pub mod raft_client {
             tonic::Response<tonic::codec::Streaming<super::FrameBatch>>,
             tonic::Status,
         > {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Raft/Frames");
             let mut req = request.into_streaming_request();
@@ -9674,9 +10082,14 @@ pub mod raft_client {
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::SnapshotChunk>,
         ) -> std::result::Result<tonic::Response<super::SnapshotAck>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Raft/Snapshot");
             let mut req = request.into_streaming_request();
@@ -9693,7 +10106,7 @@ pub mod raft_server {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
-        clippy::double_must_use
+        clippy::double_must_use,
     )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with RaftServer.
@@ -9702,7 +10115,8 @@ pub mod raft_server {
         /// Server streaming response type for the Frames method.
         type FramesStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<super::FrameBatch, tonic::Status>,
-            > + std::marker::Send
+            >
+            + std::marker::Send
             + 'static;
         async fn frames(
             &self,
@@ -9735,7 +10149,10 @@ pub mod raft_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -9790,17 +10207,22 @@ pub mod raft_server {
                 "/rowlock.v1.Raft/Frames" => {
                     #[allow(non_camel_case_types)]
                     struct FramesSvc<T: Raft>(pub Arc<T>);
-                    impl<T: Raft> tonic::server::StreamingService<super::FrameBatch> for FramesSvc<T> {
+                    impl<T: Raft> tonic::server::StreamingService<super::FrameBatch>
+                    for FramesSvc<T> {
                         type Response = super::FrameBatch;
                         type ResponseStream = T::FramesStream;
-                        type Future =
-                            BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<tonic::Streaming<super::FrameBatch>>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Raft>::frames(&inner, request).await };
+                            let fut = async move {
+                                <T as Raft>::frames(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -9829,15 +10251,25 @@ pub mod raft_server {
                 "/rowlock.v1.Raft/Snapshot" => {
                     #[allow(non_camel_case_types)]
                     struct SnapshotSvc<T: Raft>(pub Arc<T>);
-                    impl<T: Raft> tonic::server::ClientStreamingService<super::SnapshotChunk> for SnapshotSvc<T> {
+                    impl<
+                        T: Raft,
+                    > tonic::server::ClientStreamingService<super::SnapshotChunk>
+                    for SnapshotSvc<T> {
                         type Response = super::SnapshotAck;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
-                            request: tonic::Request<tonic::Streaming<super::SnapshotChunk>>,
+                            request: tonic::Request<
+                                tonic::Streaming<super::SnapshotChunk>,
+                            >,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Raft>::snapshot(&inner, request).await };
+                            let fut = async move {
+                                <T as Raft>::snapshot(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -9863,16 +10295,25 @@ pub mod raft_server {
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(
-                        tonic::Status::GRPC_STATUS,
-                        (tonic::Code::Unimplemented as i32).into(),
-                    );
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -10164,10 +10605,10 @@ pub mod members_client {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
-        clippy::double_must_use
+        clippy::double_must_use,
     )]
-    use tonic::codegen::http::Uri;
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct MembersClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -10206,13 +10647,14 @@ pub mod members_client {
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<
-                        <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
-                    >,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             MembersClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -10252,9 +10694,14 @@ pub mod members_client {
             &mut self,
             request: impl tonic::IntoRequest<super::LookRequest>,
         ) -> std::result::Result<tonic::Response<super::LookReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Members/Look");
             let mut req = request.into_request();
@@ -10267,11 +10714,18 @@ pub mod members_client {
             &mut self,
             request: impl tonic::IntoRequest<super::ChangeRequest>,
         ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Members/Change");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Members/Change",
+            );
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Members", "Change"));
             self.inner.unary(req, path, codec).await
@@ -10280,14 +10734,25 @@ pub mod members_client {
         pub async fn open_replica(
             &mut self,
             request: impl tonic::IntoRequest<super::OpenReplicaRequest>,
-        ) -> std::result::Result<tonic::Response<super::OpenReplicaReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+        ) -> std::result::Result<
+            tonic::Response<super::OpenReplicaReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Members/OpenReplica");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Members/OpenReplica",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Members", "OpenReplica"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Members", "OpenReplica"));
             self.inner.unary(req, path, codec).await
         }
     }
@@ -10300,7 +10765,7 @@ pub mod members_server {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
-        clippy::double_must_use
+        clippy::double_must_use,
     )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with MembersServer.
@@ -10321,7 +10786,10 @@ pub mod members_server {
         async fn open_replica(
             &self,
             request: tonic::Request<super::OpenReplicaRequest>,
-        ) -> std::result::Result<tonic::Response<super::OpenReplicaReply>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<super::OpenReplicaReply>,
+            tonic::Status,
+        >;
     }
     #[derive(Debug)]
     pub struct MembersServer<T> {
@@ -10344,7 +10812,10 @@ pub mod members_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -10399,15 +10870,21 @@ pub mod members_server {
                 "/rowlock.v1.Members/Look" => {
                     #[allow(non_camel_case_types)]
                     struct LookSvc<T: Members>(pub Arc<T>);
-                    impl<T: Members> tonic::server::UnaryService<super::LookRequest> for LookSvc<T> {
+                    impl<T: Members> tonic::server::UnaryService<super::LookRequest>
+                    for LookSvc<T> {
                         type Response = super::LookReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::LookRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Members>::look(&inner, request).await };
+                            let fut = async move {
+                                <T as Members>::look(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -10436,15 +10913,21 @@ pub mod members_server {
                 "/rowlock.v1.Members/Change" => {
                     #[allow(non_camel_case_types)]
                     struct ChangeSvc<T: Members>(pub Arc<T>);
-                    impl<T: Members> tonic::server::UnaryService<super::ChangeRequest> for ChangeSvc<T> {
+                    impl<T: Members> tonic::server::UnaryService<super::ChangeRequest>
+                    for ChangeSvc<T> {
                         type Response = super::ChangeReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::ChangeRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Members>::change(&inner, request).await };
+                            let fut = async move {
+                                <T as Members>::change(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -10473,16 +10956,23 @@ pub mod members_server {
                 "/rowlock.v1.Members/OpenReplica" => {
                     #[allow(non_camel_case_types)]
                     struct OpenReplicaSvc<T: Members>(pub Arc<T>);
-                    impl<T: Members> tonic::server::UnaryService<super::OpenReplicaRequest> for OpenReplicaSvc<T> {
+                    impl<
+                        T: Members,
+                    > tonic::server::UnaryService<super::OpenReplicaRequest>
+                    for OpenReplicaSvc<T> {
                         type Response = super::OpenReplicaReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::OpenReplicaRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut =
-                                async move { <T as Members>::open_replica(&inner, request).await };
+                            let fut = async move {
+                                <T as Members>::open_replica(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -10508,16 +10998,25 @@ pub mod members_server {
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(
-                        tonic::Status::GRPC_STATUS,
-                        (tonic::Code::Unimplemented as i32).into(),
-                    );
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -10746,10 +11245,10 @@ pub mod backup_client {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
-        clippy::double_must_use
+        clippy::double_must_use,
     )]
-    use tonic::codegen::http::Uri;
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct BackupClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -10788,13 +11287,14 @@ pub mod backup_client {
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<
-                        <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
-                    >,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             BackupClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -10838,9 +11338,14 @@ pub mod backup_client {
             tonic::Response<tonic::codec::Streaming<super::SavedPart>>,
             tonic::Status,
         > {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Backup/Save");
             let mut req = request.into_request();
@@ -10852,9 +11357,14 @@ pub mod backup_client {
             &mut self,
             request: impl tonic::IntoRequest<super::SurveyRequest>,
         ) -> std::result::Result<tonic::Response<super::SurveyReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Backup/Survey");
             let mut req = request.into_request();
@@ -10870,27 +11380,46 @@ pub mod backup_client {
             tonic::Response<tonic::codec::Streaming<super::SavedPart>>,
             tonic::Status,
         > {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Backup/SaveSurvivor");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Backup/SaveSurvivor",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Backup", "SaveSurvivor"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Backup", "SaveSurvivor"));
             self.inner.server_streaming(req, path, codec).await
         }
         /// Binds this node to one backup for good, unless it is bound already, and returns the backup that it is bound to.
         pub async fn claim_restore(
             &mut self,
             request: impl tonic::IntoRequest<super::ClaimRestoreRequest>,
-        ) -> std::result::Result<tonic::Response<super::ClaimRestoreReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+        ) -> std::result::Result<
+            tonic::Response<super::ClaimRestoreReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Backup/ClaimRestore");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Backup/ClaimRestore",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Backup", "ClaimRestore"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Backup", "ClaimRestore"));
             self.inner.unary(req, path, codec).await
         }
         /// Starts a new shard from a saved state. Only the first node of the shard does this, once all nodes that have a
@@ -10899,11 +11428,18 @@ pub mod backup_client {
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::RestorePart>,
         ) -> std::result::Result<tonic::Response<super::RestoreReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Backup/Restore");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Backup/Restore",
+            );
             let mut req = request.into_streaming_request();
             req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Backup", "Restore"));
             self.inner.client_streaming(req, path, codec).await
@@ -10914,9 +11450,14 @@ pub mod backup_client {
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::StagePart>,
         ) -> std::result::Result<tonic::Response<super::StageReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Backup/Stage");
             let mut req = request.into_streaming_request();
@@ -10929,9 +11470,14 @@ pub mod backup_client {
             &mut self,
             request: impl tonic::IntoRequest<super::BeginRequest>,
         ) -> std::result::Result<tonic::Response<super::RestoreReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Backup/Begin");
             let mut req = request.into_request();
@@ -10942,15 +11488,25 @@ pub mod backup_client {
         pub async fn finished(
             &mut self,
             request: impl tonic::IntoRequest<super::BackupFinished>,
-        ) -> std::result::Result<tonic::Response<super::BackupFinishedReply>, tonic::Status>
-        {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+        ) -> std::result::Result<
+            tonic::Response<super::BackupFinishedReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Backup/Finished");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Backup/Finished",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Backup", "Finished"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Backup", "Finished"));
             self.inner.unary(req, path, codec).await
         }
         /// Reports whether a location knows a cluster that was restored from this one. If so, a node without a seal seals
@@ -10958,15 +11514,25 @@ pub mod backup_client {
         pub async fn report_successor(
             &mut self,
             request: impl tonic::IntoRequest<super::SuccessorReport>,
-        ) -> std::result::Result<tonic::Response<super::SuccessorReportReply>, tonic::Status>
-        {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+        ) -> std::result::Result<
+            tonic::Response<super::SuccessorReportReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Backup/ReportSuccessor");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Backup/ReportSuccessor",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Backup", "ReportSuccessor"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Backup", "ReportSuccessor"));
             self.inner.unary(req, path, codec).await
         }
     }
@@ -10979,7 +11545,7 @@ pub mod backup_server {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
-        clippy::double_must_use
+        clippy::double_must_use,
     )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with BackupServer.
@@ -10988,7 +11554,8 @@ pub mod backup_server {
         /// Server streaming response type for the Save method.
         type SaveStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<super::SavedPart, tonic::Status>,
-            > + std::marker::Send
+            >
+            + std::marker::Send
             + 'static;
         /// Sends a snapshot of a replica, once `min_index` is applied: its position, then the chunks. Changes made while the
         /// chunks are read are not in it, however long that takes.
@@ -11004,19 +11571,26 @@ pub mod backup_server {
         /// Server streaming response type for the SaveSurvivor method.
         type SaveSurvivorStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<super::SavedPart, tonic::Status>,
-            > + std::marker::Send
+            >
+            + std::marker::Send
             + 'static;
         /// Like Save, but without a majority: sends the state after the replica's whole log, committed or not. The replica
         /// itself stays as it is.
         async fn save_survivor(
             &self,
             request: tonic::Request<super::SaveSurvivorRequest>,
-        ) -> std::result::Result<tonic::Response<Self::SaveSurvivorStream>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<Self::SaveSurvivorStream>,
+            tonic::Status,
+        >;
         /// Binds this node to one backup for good, unless it is bound already, and returns the backup that it is bound to.
         async fn claim_restore(
             &self,
             request: tonic::Request<super::ClaimRestoreRequest>,
-        ) -> std::result::Result<tonic::Response<super::ClaimRestoreReply>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<super::ClaimRestoreReply>,
+            tonic::Status,
+        >;
         /// Starts a new shard from a saved state. Only the first node of the shard does this, once all nodes that have a
         /// replica of it are up.
         async fn restore(
@@ -11039,13 +11613,19 @@ pub mod backup_server {
         async fn finished(
             &self,
             request: tonic::Request<super::BackupFinished>,
-        ) -> std::result::Result<tonic::Response<super::BackupFinishedReply>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<super::BackupFinishedReply>,
+            tonic::Status,
+        >;
         /// Reports whether a location knows a cluster that was restored from this one. If so, a node without a seal seals
         /// itself, and raises the alarm `superseded`. If not, it lifts the seal that the same location has caused.
         async fn report_successor(
             &self,
             request: tonic::Request<super::SuccessorReport>,
-        ) -> std::result::Result<tonic::Response<super::SuccessorReportReply>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<super::SuccessorReportReply>,
+            tonic::Status,
+        >;
     }
     #[derive(Debug)]
     pub struct BackupServer<T> {
@@ -11068,7 +11648,10 @@ pub mod backup_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -11123,17 +11706,24 @@ pub mod backup_server {
                 "/rowlock.v1.Backup/Save" => {
                     #[allow(non_camel_case_types)]
                     struct SaveSvc<T: Backup>(pub Arc<T>);
-                    impl<T: Backup> tonic::server::ServerStreamingService<super::SaveShardRequest> for SaveSvc<T> {
+                    impl<
+                        T: Backup,
+                    > tonic::server::ServerStreamingService<super::SaveShardRequest>
+                    for SaveSvc<T> {
                         type Response = super::SavedPart;
                         type ResponseStream = T::SaveStream;
-                        type Future =
-                            BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::SaveShardRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Backup>::save(&inner, request).await };
+                            let fut = async move {
+                                <T as Backup>::save(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -11162,15 +11752,21 @@ pub mod backup_server {
                 "/rowlock.v1.Backup/Survey" => {
                     #[allow(non_camel_case_types)]
                     struct SurveySvc<T: Backup>(pub Arc<T>);
-                    impl<T: Backup> tonic::server::UnaryService<super::SurveyRequest> for SurveySvc<T> {
+                    impl<T: Backup> tonic::server::UnaryService<super::SurveyRequest>
+                    for SurveySvc<T> {
                         type Response = super::SurveyReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::SurveyRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Backup>::survey(&inner, request).await };
+                            let fut = async move {
+                                <T as Backup>::survey(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -11199,21 +11795,24 @@ pub mod backup_server {
                 "/rowlock.v1.Backup/SaveSurvivor" => {
                     #[allow(non_camel_case_types)]
                     struct SaveSurvivorSvc<T: Backup>(pub Arc<T>);
-                    impl<T: Backup>
-                        tonic::server::ServerStreamingService<super::SaveSurvivorRequest>
-                        for SaveSurvivorSvc<T>
-                    {
+                    impl<
+                        T: Backup,
+                    > tonic::server::ServerStreamingService<super::SaveSurvivorRequest>
+                    for SaveSurvivorSvc<T> {
                         type Response = super::SavedPart;
                         type ResponseStream = T::SaveSurvivorStream;
-                        type Future =
-                            BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::SaveSurvivorRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut =
-                                async move { <T as Backup>::save_survivor(&inner, request).await };
+                            let fut = async move {
+                                <T as Backup>::save_survivor(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -11242,16 +11841,23 @@ pub mod backup_server {
                 "/rowlock.v1.Backup/ClaimRestore" => {
                     #[allow(non_camel_case_types)]
                     struct ClaimRestoreSvc<T: Backup>(pub Arc<T>);
-                    impl<T: Backup> tonic::server::UnaryService<super::ClaimRestoreRequest> for ClaimRestoreSvc<T> {
+                    impl<
+                        T: Backup,
+                    > tonic::server::UnaryService<super::ClaimRestoreRequest>
+                    for ClaimRestoreSvc<T> {
                         type Response = super::ClaimRestoreReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::ClaimRestoreRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut =
-                                async move { <T as Backup>::claim_restore(&inner, request).await };
+                            let fut = async move {
+                                <T as Backup>::claim_restore(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -11280,15 +11886,23 @@ pub mod backup_server {
                 "/rowlock.v1.Backup/Restore" => {
                     #[allow(non_camel_case_types)]
                     struct RestoreSvc<T: Backup>(pub Arc<T>);
-                    impl<T: Backup> tonic::server::ClientStreamingService<super::RestorePart> for RestoreSvc<T> {
+                    impl<
+                        T: Backup,
+                    > tonic::server::ClientStreamingService<super::RestorePart>
+                    for RestoreSvc<T> {
                         type Response = super::RestoreReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<tonic::Streaming<super::RestorePart>>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Backup>::restore(&inner, request).await };
+                            let fut = async move {
+                                <T as Backup>::restore(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -11317,15 +11931,23 @@ pub mod backup_server {
                 "/rowlock.v1.Backup/Stage" => {
                     #[allow(non_camel_case_types)]
                     struct StageSvc<T: Backup>(pub Arc<T>);
-                    impl<T: Backup> tonic::server::ClientStreamingService<super::StagePart> for StageSvc<T> {
+                    impl<
+                        T: Backup,
+                    > tonic::server::ClientStreamingService<super::StagePart>
+                    for StageSvc<T> {
                         type Response = super::StageReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<tonic::Streaming<super::StagePart>>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Backup>::stage(&inner, request).await };
+                            let fut = async move {
+                                <T as Backup>::stage(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -11354,15 +11976,21 @@ pub mod backup_server {
                 "/rowlock.v1.Backup/Begin" => {
                     #[allow(non_camel_case_types)]
                     struct BeginSvc<T: Backup>(pub Arc<T>);
-                    impl<T: Backup> tonic::server::UnaryService<super::BeginRequest> for BeginSvc<T> {
+                    impl<T: Backup> tonic::server::UnaryService<super::BeginRequest>
+                    for BeginSvc<T> {
                         type Response = super::RestoreReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::BeginRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Backup>::begin(&inner, request).await };
+                            let fut = async move {
+                                <T as Backup>::begin(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -11391,15 +12019,21 @@ pub mod backup_server {
                 "/rowlock.v1.Backup/Finished" => {
                     #[allow(non_camel_case_types)]
                     struct FinishedSvc<T: Backup>(pub Arc<T>);
-                    impl<T: Backup> tonic::server::UnaryService<super::BackupFinished> for FinishedSvc<T> {
+                    impl<T: Backup> tonic::server::UnaryService<super::BackupFinished>
+                    for FinishedSvc<T> {
                         type Response = super::BackupFinishedReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::BackupFinished>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Backup>::finished(&inner, request).await };
+                            let fut = async move {
+                                <T as Backup>::finished(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -11428,9 +12062,13 @@ pub mod backup_server {
                 "/rowlock.v1.Backup/ReportSuccessor" => {
                     #[allow(non_camel_case_types)]
                     struct ReportSuccessorSvc<T: Backup>(pub Arc<T>);
-                    impl<T: Backup> tonic::server::UnaryService<super::SuccessorReport> for ReportSuccessorSvc<T> {
+                    impl<T: Backup> tonic::server::UnaryService<super::SuccessorReport>
+                    for ReportSuccessorSvc<T> {
                         type Response = super::SuccessorReportReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::SuccessorReport>,
@@ -11464,16 +12102,25 @@ pub mod backup_server {
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(
-                        tonic::Status::GRPC_STATUS,
-                        (tonic::Code::Unimplemented as i32).into(),
-                    );
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -11607,7 +12254,17 @@ pub struct Seal {
 }
 /// Nested message and enum types in `Seal`.
 pub mod seal {
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Stage {
         Open = 0,
@@ -11647,10 +12304,10 @@ pub mod log_archive_client {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
-        clippy::double_must_use
+        clippy::double_must_use,
     )]
-    use tonic::codegen::http::Uri;
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct LogArchiveClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -11689,13 +12346,14 @@ pub mod log_archive_client {
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<
-                        <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
-                    >,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             LogArchiveClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -11739,43 +12397,71 @@ pub mod log_archive_client {
             tonic::Response<tonic::codec::Streaming<super::LogPart>>,
             tonic::Status,
         > {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.LogArchive/Follow");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.LogArchive/Follow",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.LogArchive", "Follow"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.LogArchive", "Follow"));
             self.inner.server_streaming(req, path, codec).await
         }
         /// Reports how far an archive is. The node keeps the later entries, up to its limit.
         pub async fn report(
             &mut self,
             request: impl tonic::IntoRequest<super::ArchiveReport>,
-        ) -> std::result::Result<tonic::Response<super::ArchiveReportReply>, tonic::Status>
-        {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+        ) -> std::result::Result<
+            tonic::Response<super::ArchiveReportReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.LogArchive/Report");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.LogArchive/Report",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.LogArchive", "Report"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.LogArchive", "Report"));
             self.inner.unary(req, path, codec).await
         }
         /// Ends the keeping of entries for an archive.
         pub async fn forget(
             &mut self,
             request: impl tonic::IntoRequest<super::ForgetArchiveRequest>,
-        ) -> std::result::Result<tonic::Response<super::ForgetArchiveReply>, tonic::Status>
-        {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+        ) -> std::result::Result<
+            tonic::Response<super::ForgetArchiveReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.LogArchive/Forget");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.LogArchive/Forget",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.LogArchive", "Forget"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.LogArchive", "Forget"));
             self.inner.unary(req, path, codec).await
         }
         /// Changes this node's seal, and returns the one that is in force: a seal never goes back to DRAINING, and only its own
@@ -11784,13 +12470,21 @@ pub mod log_archive_client {
             &mut self,
             request: impl tonic::IntoRequest<super::SetSealRequest>,
         ) -> std::result::Result<tonic::Response<super::Seal>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.LogArchive/SetSeal");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.LogArchive/SetSeal",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.LogArchive", "SetSeal"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.LogArchive", "SetSeal"));
             self.inner.unary(req, path, codec).await
         }
     }
@@ -11803,7 +12497,7 @@ pub mod log_archive_server {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
-        clippy::double_must_use
+        clippy::double_must_use,
     )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with LogArchiveServer.
@@ -11812,7 +12506,8 @@ pub mod log_archive_server {
         /// Server streaming response type for the Follow method.
         type FollowStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<super::LogPart, tonic::Status>,
-            > + std::marker::Send
+            >
+            + std::marker::Send
             + 'static;
         /// Sends the entries that a replica has applied, in parts. A leader goes on with new ones; any other replica ends the
         /// stream after its last.
@@ -11824,12 +12519,18 @@ pub mod log_archive_server {
         async fn report(
             &self,
             request: tonic::Request<super::ArchiveReport>,
-        ) -> std::result::Result<tonic::Response<super::ArchiveReportReply>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<super::ArchiveReportReply>,
+            tonic::Status,
+        >;
         /// Ends the keeping of entries for an archive.
         async fn forget(
             &self,
             request: tonic::Request<super::ForgetArchiveRequest>,
-        ) -> std::result::Result<tonic::Response<super::ForgetArchiveReply>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<super::ForgetArchiveReply>,
+            tonic::Status,
+        >;
         /// Changes this node's seal, and returns the one that is in force: a seal never goes back to DRAINING, and only its own
         /// id opens it. Once a node has answered, it has no entry in flight that the seal would refuse.
         async fn set_seal(
@@ -11858,7 +12559,10 @@ pub mod log_archive_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -11913,21 +12617,24 @@ pub mod log_archive_server {
                 "/rowlock.v1.LogArchive/Follow" => {
                     #[allow(non_camel_case_types)]
                     struct FollowSvc<T: LogArchive>(pub Arc<T>);
-                    impl<T: LogArchive>
-                        tonic::server::ServerStreamingService<super::FollowLogRequest>
-                        for FollowSvc<T>
-                    {
+                    impl<
+                        T: LogArchive,
+                    > tonic::server::ServerStreamingService<super::FollowLogRequest>
+                    for FollowSvc<T> {
                         type Response = super::LogPart;
                         type ResponseStream = T::FollowStream;
-                        type Future =
-                            BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::FollowLogRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut =
-                                async move { <T as LogArchive>::follow(&inner, request).await };
+                            let fut = async move {
+                                <T as LogArchive>::follow(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -11956,16 +12663,21 @@ pub mod log_archive_server {
                 "/rowlock.v1.LogArchive/Report" => {
                     #[allow(non_camel_case_types)]
                     struct ReportSvc<T: LogArchive>(pub Arc<T>);
-                    impl<T: LogArchive> tonic::server::UnaryService<super::ArchiveReport> for ReportSvc<T> {
+                    impl<T: LogArchive> tonic::server::UnaryService<super::ArchiveReport>
+                    for ReportSvc<T> {
                         type Response = super::ArchiveReportReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::ArchiveReport>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut =
-                                async move { <T as LogArchive>::report(&inner, request).await };
+                            let fut = async move {
+                                <T as LogArchive>::report(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -11994,16 +12706,23 @@ pub mod log_archive_server {
                 "/rowlock.v1.LogArchive/Forget" => {
                     #[allow(non_camel_case_types)]
                     struct ForgetSvc<T: LogArchive>(pub Arc<T>);
-                    impl<T: LogArchive> tonic::server::UnaryService<super::ForgetArchiveRequest> for ForgetSvc<T> {
+                    impl<
+                        T: LogArchive,
+                    > tonic::server::UnaryService<super::ForgetArchiveRequest>
+                    for ForgetSvc<T> {
                         type Response = super::ForgetArchiveReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::ForgetArchiveRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut =
-                                async move { <T as LogArchive>::forget(&inner, request).await };
+                            let fut = async move {
+                                <T as LogArchive>::forget(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -12032,16 +12751,23 @@ pub mod log_archive_server {
                 "/rowlock.v1.LogArchive/SetSeal" => {
                     #[allow(non_camel_case_types)]
                     struct SetSealSvc<T: LogArchive>(pub Arc<T>);
-                    impl<T: LogArchive> tonic::server::UnaryService<super::SetSealRequest> for SetSealSvc<T> {
+                    impl<
+                        T: LogArchive,
+                    > tonic::server::UnaryService<super::SetSealRequest>
+                    for SetSealSvc<T> {
                         type Response = super::Seal;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::SetSealRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut =
-                                async move { <T as LogArchive>::set_seal(&inner, request).await };
+                            let fut = async move {
+                                <T as LogArchive>::set_seal(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -12067,16 +12793,25 @@ pub mod log_archive_server {
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(
-                        tonic::Status::GRPC_STATUS,
-                        (tonic::Code::Unimplemented as i32).into(),
-                    );
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -12227,7 +12962,17 @@ pub struct Comparison {
 }
 /// Nested message and enum types in `Comparison`.
 pub mod comparison {
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Outcome {
         Unspecified = 0,
@@ -12288,10 +13033,10 @@ pub mod repair_client {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
-        clippy::double_must_use
+        clippy::double_must_use,
     )]
-    use tonic::codegen::http::Uri;
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct RepairClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -12330,13 +13075,14 @@ pub mod repair_client {
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<
-                        <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
-                    >,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             RepairClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -12376,11 +13122,18 @@ pub mod repair_client {
             &mut self,
             request: impl tonic::IntoRequest<super::ReadLogRequest>,
         ) -> std::result::Result<tonic::Response<super::ReadLogReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Repair/ReadLog");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Repair/ReadLog",
+            );
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Repair", "ReadLog"));
             self.inner.unary(req, path, codec).await
@@ -12389,28 +13142,50 @@ pub mod repair_client {
         pub async fn prepare_skip(
             &mut self,
             request: impl tonic::IntoRequest<super::PrepareSkipRequest>,
-        ) -> std::result::Result<tonic::Response<super::PrepareSkipReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+        ) -> std::result::Result<
+            tonic::Response<super::PrepareSkipReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Repair/PrepareSkip");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Repair/PrepareSkip",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Repair", "PrepareSkip"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Repair", "PrepareSkip"));
             self.inner.unary(req, path, codec).await
         }
         /// Turns an entry into a no-op. This must be done on every replica of the shard, and their nodes restarted.
         pub async fn empty_entry(
             &mut self,
             request: impl tonic::IntoRequest<super::EmptyEntryRequest>,
-        ) -> std::result::Result<tonic::Response<super::EmptyEntryReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+        ) -> std::result::Result<
+            tonic::Response<super::EmptyEntryReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Repair/EmptyEntry");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Repair/EmptyEntry",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Repair", "EmptyEntry"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Repair", "EmptyEntry"));
             self.inner.unary(req, path, codec).await
         }
         /// Gives a halted replica the state of one that has applied the entry, and starts it again. It needs no majority.
@@ -12418,13 +13193,21 @@ pub mod repair_client {
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::RebuildPart>,
         ) -> std::result::Result<tonic::Response<super::RebuildReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Repair/RebuildReplica");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Repair/RebuildReplica",
+            );
             let mut req = request.into_streaming_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Repair", "RebuildReplica"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Repair", "RebuildReplica"));
             self.inner.client_streaming(req, path, codec).await
         }
         /// Checks the node's files now, and compares the replicas of the shards that it leads. Findings become alarms.
@@ -12432,9 +13215,14 @@ pub mod repair_client {
             &mut self,
             request: impl tonic::IntoRequest<super::CheckRequest>,
         ) -> std::result::Result<tonic::Response<super::CheckReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Repair/Check");
             let mut req = request.into_request();
@@ -12446,27 +13234,46 @@ pub mod repair_client {
             &mut self,
             request: impl tonic::IntoRequest<super::CutRequest>,
         ) -> std::result::Result<tonic::Response<super::CutDigest>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Repair/DigestAtCut");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Repair/DigestAtCut",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Repair", "DigestAtCut"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Repair", "DigestAtCut"));
             self.inner.unary(req, path, codec).await
         }
         /// Sent by a shard's leader: tells a replica how its digest compared.
         pub async fn report_comparison(
             &mut self,
             request: impl tonic::IntoRequest<super::Comparison>,
-        ) -> std::result::Result<tonic::Response<super::ComparisonReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+        ) -> std::result::Result<
+            tonic::Response<super::ComparisonReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Repair/ReportComparison");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Repair/ReportComparison",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Repair", "ReportComparison"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Repair", "ReportComparison"));
             self.inner.unary(req, path, codec).await
         }
         /// Sent by each connected node once a second, so that it remembers how much this node's store has synced.
@@ -12474,41 +13281,71 @@ pub mod repair_client {
             &mut self,
             request: impl tonic::IntoRequest<super::Hello>,
         ) -> std::result::Result<tonic::Response<super::Hello>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Repair/ExchangeMarks");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Repair/ExchangeMarks",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Repair", "ExchangeMarks"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Repair", "ExchangeMarks"));
             self.inner.unary(req, path, codec).await
         }
         /// Lets a suspended node start again on its store as it is. Refused (FAILED_PRECONDITION) if a repair is possible.
         pub async fn accept_loss(
             &mut self,
             request: impl tonic::IntoRequest<super::AcceptLossRequest>,
-        ) -> std::result::Result<tonic::Response<super::AcceptLossReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+        ) -> std::result::Result<
+            tonic::Response<super::AcceptLossReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Repair/AcceptLoss");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Repair/AcceptLoss",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Repair", "AcceptLoss"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Repair", "AcceptLoss"));
             self.inner.unary(req, path, codec).await
         }
         /// Allows the repair of a node whose history has forked. Its store is kept until an operator deletes it.
         pub async fn discard_fork(
             &mut self,
             request: impl tonic::IntoRequest<super::DiscardForkRequest>,
-        ) -> std::result::Result<tonic::Response<super::DiscardForkReply>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+        ) -> std::result::Result<
+            tonic::Response<super::DiscardForkReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Repair/DiscardFork");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Repair/DiscardFork",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Repair", "DiscardFork"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Repair", "DiscardFork"));
             self.inner.unary(req, path, codec).await
         }
     }
@@ -12521,7 +13358,7 @@ pub mod repair_server {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
-        clippy::double_must_use
+        clippy::double_must_use,
     )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with RepairServer.
@@ -12536,7 +13373,10 @@ pub mod repair_server {
         async fn prepare_skip(
             &self,
             request: tonic::Request<super::PrepareSkipRequest>,
-        ) -> std::result::Result<tonic::Response<super::PrepareSkipReply>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<super::PrepareSkipReply>,
+            tonic::Status,
+        >;
         /// Turns an entry into a no-op. This must be done on every replica of the shard, and their nodes restarted.
         async fn empty_entry(
             &self,
@@ -12576,7 +13416,10 @@ pub mod repair_server {
         async fn discard_fork(
             &self,
             request: tonic::Request<super::DiscardForkRequest>,
-        ) -> std::result::Result<tonic::Response<super::DiscardForkReply>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<super::DiscardForkReply>,
+            tonic::Status,
+        >;
     }
     #[derive(Debug)]
     pub struct RepairServer<T> {
@@ -12599,7 +13442,10 @@ pub mod repair_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -12654,15 +13500,21 @@ pub mod repair_server {
                 "/rowlock.v1.Repair/ReadLog" => {
                     #[allow(non_camel_case_types)]
                     struct ReadLogSvc<T: Repair>(pub Arc<T>);
-                    impl<T: Repair> tonic::server::UnaryService<super::ReadLogRequest> for ReadLogSvc<T> {
+                    impl<T: Repair> tonic::server::UnaryService<super::ReadLogRequest>
+                    for ReadLogSvc<T> {
                         type Response = super::ReadLogReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::ReadLogRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Repair>::read_log(&inner, request).await };
+                            let fut = async move {
+                                <T as Repair>::read_log(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -12691,16 +13543,23 @@ pub mod repair_server {
                 "/rowlock.v1.Repair/PrepareSkip" => {
                     #[allow(non_camel_case_types)]
                     struct PrepareSkipSvc<T: Repair>(pub Arc<T>);
-                    impl<T: Repair> tonic::server::UnaryService<super::PrepareSkipRequest> for PrepareSkipSvc<T> {
+                    impl<
+                        T: Repair,
+                    > tonic::server::UnaryService<super::PrepareSkipRequest>
+                    for PrepareSkipSvc<T> {
                         type Response = super::PrepareSkipReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::PrepareSkipRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut =
-                                async move { <T as Repair>::prepare_skip(&inner, request).await };
+                            let fut = async move {
+                                <T as Repair>::prepare_skip(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -12729,16 +13588,21 @@ pub mod repair_server {
                 "/rowlock.v1.Repair/EmptyEntry" => {
                     #[allow(non_camel_case_types)]
                     struct EmptyEntrySvc<T: Repair>(pub Arc<T>);
-                    impl<T: Repair> tonic::server::UnaryService<super::EmptyEntryRequest> for EmptyEntrySvc<T> {
+                    impl<T: Repair> tonic::server::UnaryService<super::EmptyEntryRequest>
+                    for EmptyEntrySvc<T> {
                         type Response = super::EmptyEntryReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::EmptyEntryRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut =
-                                async move { <T as Repair>::empty_entry(&inner, request).await };
+                            let fut = async move {
+                                <T as Repair>::empty_entry(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -12767,9 +13631,15 @@ pub mod repair_server {
                 "/rowlock.v1.Repair/RebuildReplica" => {
                     #[allow(non_camel_case_types)]
                     struct RebuildReplicaSvc<T: Repair>(pub Arc<T>);
-                    impl<T: Repair> tonic::server::ClientStreamingService<super::RebuildPart> for RebuildReplicaSvc<T> {
+                    impl<
+                        T: Repair,
+                    > tonic::server::ClientStreamingService<super::RebuildPart>
+                    for RebuildReplicaSvc<T> {
                         type Response = super::RebuildReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<tonic::Streaming<super::RebuildPart>>,
@@ -12806,15 +13676,21 @@ pub mod repair_server {
                 "/rowlock.v1.Repair/Check" => {
                     #[allow(non_camel_case_types)]
                     struct CheckSvc<T: Repair>(pub Arc<T>);
-                    impl<T: Repair> tonic::server::UnaryService<super::CheckRequest> for CheckSvc<T> {
+                    impl<T: Repair> tonic::server::UnaryService<super::CheckRequest>
+                    for CheckSvc<T> {
                         type Response = super::CheckReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::CheckRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Repair>::check(&inner, request).await };
+                            let fut = async move {
+                                <T as Repair>::check(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -12843,16 +13719,21 @@ pub mod repair_server {
                 "/rowlock.v1.Repair/DigestAtCut" => {
                     #[allow(non_camel_case_types)]
                     struct DigestAtCutSvc<T: Repair>(pub Arc<T>);
-                    impl<T: Repair> tonic::server::UnaryService<super::CutRequest> for DigestAtCutSvc<T> {
+                    impl<T: Repair> tonic::server::UnaryService<super::CutRequest>
+                    for DigestAtCutSvc<T> {
                         type Response = super::CutDigest;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::CutRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut =
-                                async move { <T as Repair>::digest_at_cut(&inner, request).await };
+                            let fut = async move {
+                                <T as Repair>::digest_at_cut(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -12881,9 +13762,13 @@ pub mod repair_server {
                 "/rowlock.v1.Repair/ReportComparison" => {
                     #[allow(non_camel_case_types)]
                     struct ReportComparisonSvc<T: Repair>(pub Arc<T>);
-                    impl<T: Repair> tonic::server::UnaryService<super::Comparison> for ReportComparisonSvc<T> {
+                    impl<T: Repair> tonic::server::UnaryService<super::Comparison>
+                    for ReportComparisonSvc<T> {
                         type Response = super::ComparisonReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::Comparison>,
@@ -12920,13 +13805,21 @@ pub mod repair_server {
                 "/rowlock.v1.Repair/ExchangeMarks" => {
                     #[allow(non_camel_case_types)]
                     struct ExchangeMarksSvc<T: Repair>(pub Arc<T>);
-                    impl<T: Repair> tonic::server::UnaryService<super::Hello> for ExchangeMarksSvc<T> {
+                    impl<T: Repair> tonic::server::UnaryService<super::Hello>
+                    for ExchangeMarksSvc<T> {
                         type Response = super::Hello;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::Hello>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::Hello>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut =
-                                async move { <T as Repair>::exchange_marks(&inner, request).await };
+                            let fut = async move {
+                                <T as Repair>::exchange_marks(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -12955,16 +13848,21 @@ pub mod repair_server {
                 "/rowlock.v1.Repair/AcceptLoss" => {
                     #[allow(non_camel_case_types)]
                     struct AcceptLossSvc<T: Repair>(pub Arc<T>);
-                    impl<T: Repair> tonic::server::UnaryService<super::AcceptLossRequest> for AcceptLossSvc<T> {
+                    impl<T: Repair> tonic::server::UnaryService<super::AcceptLossRequest>
+                    for AcceptLossSvc<T> {
                         type Response = super::AcceptLossReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::AcceptLossRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut =
-                                async move { <T as Repair>::accept_loss(&inner, request).await };
+                            let fut = async move {
+                                <T as Repair>::accept_loss(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -12993,16 +13891,23 @@ pub mod repair_server {
                 "/rowlock.v1.Repair/DiscardFork" => {
                     #[allow(non_camel_case_types)]
                     struct DiscardForkSvc<T: Repair>(pub Arc<T>);
-                    impl<T: Repair> tonic::server::UnaryService<super::DiscardForkRequest> for DiscardForkSvc<T> {
+                    impl<
+                        T: Repair,
+                    > tonic::server::UnaryService<super::DiscardForkRequest>
+                    for DiscardForkSvc<T> {
                         type Response = super::DiscardForkReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::DiscardForkRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut =
-                                async move { <T as Repair>::discard_fork(&inner, request).await };
+                            let fut = async move {
+                                <T as Repair>::discard_fork(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -13028,16 +13933,25 @@ pub mod repair_server {
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(
-                        tonic::Status::GRPC_STATUS,
-                        (tonic::Code::Unimplemented as i32).into(),
-                    );
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -13121,7 +14035,17 @@ pub struct ApiServerHealth {
 }
 /// Nested message and enum types in `ApiServerHealth`.
 pub mod api_server_health {
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Readiness {
         Unknown = 0,
@@ -13240,10 +14164,10 @@ pub mod presence_client {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
-        clippy::double_must_use
+        clippy::double_must_use,
     )]
-    use tonic::codegen::http::Uri;
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     /// Each node keeps its own list in memory, so announcements add nothing to the log.
     #[derive(Debug, Clone)]
     pub struct PresenceClient<T> {
@@ -13283,13 +14207,14 @@ pub mod presence_client {
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<
-                        <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
-                    >,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             PresenceClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -13329,26 +14254,42 @@ pub mod presence_client {
             &mut self,
             request: impl tonic::IntoRequest<super::ApiServer>,
         ) -> std::result::Result<tonic::Response<super::ApiServers>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Presence/Announce");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Presence/Announce",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Presence", "Announce"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Presence", "Announce"));
             self.inner.unary(req, path, codec).await
         }
         pub async fn list_api_servers(
             &mut self,
             request: impl tonic::IntoRequest<super::ListApiServersRequest>,
         ) -> std::result::Result<tonic::Response<super::ApiServers>, tonic::Status> {
-            self.inner.ready().await.map_err(|e| {
-                tonic::Status::unknown(format!("Service was not ready: {}", e.into()))
-            })?;
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/rowlock.v1.Presence/ListApiServers");
+            let path = http::uri::PathAndQuery::from_static(
+                "/rowlock.v1.Presence/ListApiServers",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("rowlock.v1.Presence", "ListApiServers"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("rowlock.v1.Presence", "ListApiServers"));
             self.inner.unary(req, path, codec).await
         }
     }
@@ -13361,7 +14302,7 @@ pub mod presence_server {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
-        clippy::double_must_use
+        clippy::double_must_use,
     )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with PresenceServer.
@@ -13399,7 +14340,10 @@ pub mod presence_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -13454,16 +14398,21 @@ pub mod presence_server {
                 "/rowlock.v1.Presence/Announce" => {
                     #[allow(non_camel_case_types)]
                     struct AnnounceSvc<T: Presence>(pub Arc<T>);
-                    impl<T: Presence> tonic::server::UnaryService<super::ApiServer> for AnnounceSvc<T> {
+                    impl<T: Presence> tonic::server::UnaryService<super::ApiServer>
+                    for AnnounceSvc<T> {
                         type Response = super::ApiServers;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::ApiServer>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut =
-                                async move { <T as Presence>::announce(&inner, request).await };
+                            let fut = async move {
+                                <T as Presence>::announce(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -13492,11 +14441,15 @@ pub mod presence_server {
                 "/rowlock.v1.Presence/ListApiServers" => {
                     #[allow(non_camel_case_types)]
                     struct ListApiServersSvc<T: Presence>(pub Arc<T>);
-                    impl<T: Presence> tonic::server::UnaryService<super::ListApiServersRequest>
-                        for ListApiServersSvc<T>
-                    {
+                    impl<
+                        T: Presence,
+                    > tonic::server::UnaryService<super::ListApiServersRequest>
+                    for ListApiServersSvc<T> {
                         type Response = super::ApiServers;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::ListApiServersRequest>,
@@ -13530,16 +14483,25 @@ pub mod presence_server {
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(
-                        tonic::Status::GRPC_STATUS,
-                        (tonic::Code::Unimplemented as i32).into(),
-                    );
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
