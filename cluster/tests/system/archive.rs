@@ -1,6 +1,5 @@
 //! An archive of the change feeds, and audits that read it.
 
-use rowlock_client::Principal;
 use rowlock_client::key::request_key;
 use rowlock_client::subject::user_id;
 
@@ -45,12 +44,11 @@ async fn audit_shows_old_and_new_prices_with_their_author_and_no_control_charact
     let spec = client.event(event).await.unwrap().value.spec;
 
     let olga = user_id("olga");
-    let seller = Principal::seller(olga);
     for price in [1_000, 10] {
         let prices = vec![price; spec.prices.len()];
-        client.reprice(event, prices, seller, request_key()).await.unwrap();
+        client.reprice(event, prices, olga, request_key()).await.unwrap();
     }
-    client.pause_sales(event, "storm\u{1b}[2J\u{202e}", seller, request_key()).await.unwrap();
+    client.pause_sales(event, "storm\u{1b}[2J\u{202e}", olga, request_key()).await.unwrap();
 
     let [old, new] = ["10.00", "0.10"].map(|price| format!("{price} {}", spec.currency));
     for verb in ["show", "settings"] {

@@ -28,7 +28,7 @@ fn endpoint(addr: &str) -> Endpoint {
 async fn cluster_id(cluster: &Playground, tls: Option<&Tls>) -> [u8; 16] {
     let channel = rowlock_tls::connect(&endpoint(&cluster.addr(1)), tls).await.unwrap();
     let map = InventoryClient::new(channel).get_map(v1::GetMapRequest {}).await.unwrap();
-    map.into_inner().cluster.try_into().unwrap()
+    map.into_inner().cluster[..].try_into().unwrap()
 }
 
 /// Returns a channel to `node`, which the caller knows at a closed port, and so reaches only through node 1.
@@ -110,6 +110,7 @@ async fn tunnel_leads_only_to_members_and_carries_only_grpc_with_tls() {
 }
 
 fn client_hello(protocol: &str) -> Vec<u8> {
+    #[expect(deprecated, reason = "only for its lack of post-quantum key exchange")]
     let provider = rustls::crypto::ring::default_provider();
     let mut config = rustls::ClientConfig::builder_with_provider(provider.into())
         .with_safe_default_protocol_versions()
