@@ -15,6 +15,8 @@ use tokio::sync::watch;
 use crate::support::{Rowctl, require_servers, scrape, start_node, tls_flags};
 
 const NODES: [u16; 3] = [1, 2, 3];
+/// `doctor` would report certificates that expire soon.
+const DAYS: u32 = 365;
 
 pub(super) struct Fenced {
     pub(super) authority: Authority,
@@ -35,9 +37,9 @@ impl Fenced {
         require_servers();
         let (dir, base, cluster) =
             (tempfile::tempdir().unwrap(), ports::reserve(10), "0".repeat(32));
-        let (authority, _) = Authority::create(&dir.path().join("certs"), &cluster, 1).unwrap();
+        let (authority, _) = Authority::create(&dir.path().join("certs"), &cluster, DAYS).unwrap();
         let issue = |role, name: &str| {
-            authority.issue(&authority.identity(role, name).unwrap(), &[], 1).unwrap();
+            authority.issue(&authority.identity(role, name).unwrap(), &[], DAYS).unwrap();
         };
         issue(Role::Operator, "ann");
         issue(Role::Api, "shop");

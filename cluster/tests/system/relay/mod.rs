@@ -33,6 +33,7 @@ async fn behind_one_port() -> Fenced {
 async fn client_that_is_cut_off_from_the_leader_sells_and_returns_to_the_direct_way() {
     let cluster = Fenced::start().await;
     let rowctl = cluster.rowctl(&cluster.recorded(2));
+    rowctl.retry("status");
     let leader = || rowctl.run("status --output json").json()["shards"][0]["leader"].take();
     eventually(leader, |leader| *leader == 1);
 
@@ -92,6 +93,6 @@ async fn api_server_sells_through_one_balanced_port_and_all_nodes_hear_it() {
     let token = rowctl.run("token --role organiser --subject olga --key token.key").exits(0);
     buy_two(&Shop::at([port; 2]), token.stdout.trim()).await;
 
-    let server = || rowctl.run("doctor --output json").json()["api_servers"][0].take();
+    let server = || rowctl.run("doctor --output json").json()["api_servers"][0].clone();
     eventually(server, |server| server["state"] == "ready");
 }
