@@ -194,6 +194,19 @@ tests:
           - { labels: '{alertname="UpgradeNotFinalized", cluster="shop"}', value: 1 }
           - { labels: '{alertname="UpgradeHalfFinalized", cluster="shop"}', value: 1 }
 
+  - name: a node's memory is compared with its own budget
+    interval: 1m
+    input_series:
+      - { series: 'rowlock_memory_bytes{cluster="shop", instance="a", what="used"}', values: "800x20" }
+      - { series: 'rowlock_memory_bytes{cluster="shop", instance="a", what="budget"}', values: "1000x20" }
+      - { series: 'rowlock_memory_bytes{cluster="staging", instance="a", what="used"}', values: "800x20" }
+      - { series: 'rowlock_memory_bytes{cluster="staging", instance="a", what="budget"}', values: "4000x20" }
+    promql_expr_test:
+      - expr: group by (alertname, cluster) (ALERTS)
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="MemoryAlmostFull", cluster="shop"}', value: 1 }
+
   - name: two healthy clusters run different releases
     interval: 1m
     input_series:

@@ -172,7 +172,7 @@ groups:
       # A node evicts down to 70 %, so what stays above that can't be evicted.
       - alert: MemoryAlmostFull
         expr: |
-          rowlock_memory_bytes{what="used"} / ignoring (what) rowlock_memory_bytes{what="budget"} > 0.75
+          rowlock_memory_bytes{what="used"} / on (cluster, instance) rowlock_memory_bytes{what="budget"} > 0.75
         for: 5m
         labels:
           severity: warning
