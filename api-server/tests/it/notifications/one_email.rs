@@ -293,9 +293,11 @@ async fn cancelled_date_names_no_amount_while_the_chargeback_of_other_dates_is_n
     let revision = server.cluster.revision().await;
     season.cancel(2).await;
 
-    // The other dates can't give their parts of the chargeback.
+    // The other dates can't give their parts of the chargeback. The mailing to open renewals can't be queued either, so
+    // the batch is left for a retry, but the buyer's email does not wait for that.
     server.cluster.faults.commands_left.store(0, Ordering::SeqCst);
-    server.send_emails_after(revision).await;
+    let mut notifier = Notifier::new(server.app.clone(), Transport::Email);
+    notifier.changes(ShardId(0), &server.cluster.changes(revision).await).await.unwrap_err();
     server.cluster.faults.commands_left.store(u64::MAX, Ordering::SeqCst);
 
     let sent = emails_to(server, ALICE).into_iter().map(|email| Part::parse(&email));
