@@ -137,6 +137,9 @@ pub struct Retry {
     /// With UNAVAILABLE and `down`: the cluster is sealed, so that a successor can take over.
     #[prost(bool, tag = "36")]
     pub sealed: bool,
+    /// With `disk_low`: the shard is short of memory, not of disk space.
+    #[prost(bool, tag = "37")]
+    pub memory_low: bool,
 }
 /// Nested message and enum types in `Retry`.
 pub mod retry {
@@ -2973,7 +2976,7 @@ pub struct Query {
     pub age_max_ms: ::core::option::Option<u32>,
     #[prost(
         oneof = "query::Kind",
-        tags = "10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 362, 440, 441, 20, 270, 21, 22, 240, 241, 200, 220, 321, 322, 155, 156, 320, 430, 437, 330, 331, 460, 461, 332, 260, 180, 500, 501, 261, 300, 340, 301, 302, 360, 361, 365, 364, 363, 400, 401, 170, 402, 410, 411, 276, 150, 412, 413, 65, 350, 420"
+        tags = "10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 362, 440, 540, 441, 20, 270, 21, 22, 240, 241, 200, 220, 321, 322, 155, 156, 320, 430, 437, 330, 331, 460, 461, 332, 260, 180, 500, 501, 261, 300, 340, 301, 302, 360, 361, 365, 364, 363, 400, 401, 170, 402, 410, 411, 276, 150, 412, 413, 65, 350, 420"
     )]
     pub kind: ::core::option::Option<query::Kind>,
 }
@@ -3005,6 +3008,8 @@ pub mod query {
         GetBookings(super::GetBookings),
         #[prost(message, tag = "440")]
         GetSeatHistory(super::GetSeatHistory),
+        #[prost(message, tag = "540")]
+        GetSettingsHistory(super::GetSettingsHistory),
         #[prost(message, tag = "441")]
         GetChannelSeats(super::GetChannelSeats),
         #[prost(message, tag = "20")]
@@ -3259,6 +3264,72 @@ pub struct SeatEntry {
     #[prost(bool, tag = "6")]
     pub gone: bool,
 }
+/// Asks for the old and new values of an event's prices and settings, which are kept from cluster version 5 on.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetSettingsHistory {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub event: ::prost::bytes::Bytes,
+}
+/// The latest edits, the oldest first, and the number of older ones that were dropped.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SettingsHistory {
+    #[prost(message, repeated, tag = "1")]
+    pub edits: ::prost::alloc::vec::Vec<SettingsEdit>,
+    #[prost(uint64, tag = "2")]
+    pub dropped: u64,
+}
+/// The settings that one command has changed. `revision` is that of its last change in the feed, or 0 if it made none.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SettingsEdit {
+    #[prost(uint64, tag = "1")]
+    pub revision: u64,
+    #[prost(uint64, tag = "2")]
+    pub time_ms: u64,
+    #[prost(bytes = "bytes", tag = "3")]
+    pub user: ::prost::bytes::Bytes,
+    #[prost(message, repeated, tag = "4")]
+    pub changes: ::prost::alloc::vec::Vec<SettingChange>,
+}
+/// `setting` is a name in English. `subject` names the ticket type, fee, tax, capacity or channel that has it, if any.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SettingChange {
+    #[prost(string, tag = "1")]
+    pub setting: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub subject: ::prost::alloc::string::String,
+    #[prost(uint32, optional, tag = "3")]
+    pub category: ::core::option::Option<u32>,
+    #[prost(message, optional, tag = "4")]
+    pub old: ::core::option::Option<SettingValue>,
+    #[prost(message, optional, tag = "5")]
+    pub new: ::core::option::Option<SettingValue>,
+}
+/// An amount is in minor units, and a share in thousandths of a percent. Of a long text, only an excerpt is kept.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SettingValue {
+    #[prost(oneof = "setting_value::Kind", tags = "1, 2, 3, 4, 5, 6, 7")]
+    pub kind: ::core::option::Option<setting_value::Kind>,
+}
+/// Nested message and enum types in `SettingValue`.
+pub mod setting_value {
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Kind {
+        #[prost(string, tag = "1")]
+        Text(::prost::alloc::string::String),
+        #[prost(uint64, tag = "2")]
+        Number(u64),
+        #[prost(uint64, tag = "3")]
+        Amount(u64),
+        #[prost(uint64, tag = "4")]
+        TimeMs(u64),
+        #[prost(uint64, tag = "5")]
+        DurationMs(u64),
+        #[prost(uint64, tag = "6")]
+        Share(u64),
+        #[prost(bool, tag = "7")]
+        Flag(bool),
+    }
+}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ShardStats {}
 /// Asks for the cluster version in force in a shard.
@@ -3372,7 +3443,7 @@ pub struct ListWaiters {
 pub struct QueryReply {
     #[prost(
         oneof = "query_reply::Kind",
-        tags = "10, 11, 12, 13, 14, 157, 15, 16, 17, 19, 440, 20, 270, 21, 22, 240, 241, 200, 220, 321, 322, 155, 320, 430, 437, 330, 332, 461, 260, 180, 500, 261, 300, 340, 301, 302, 360, 361, 364, 363, 400, 401, 170, 402, 410, 411, 276, 150, 412, 413, 65, 350, 530, 531, 420"
+        tags = "10, 11, 12, 13, 14, 157, 15, 16, 17, 19, 440, 540, 20, 270, 21, 22, 240, 241, 200, 220, 321, 322, 155, 320, 430, 437, 330, 332, 461, 260, 180, 500, 261, 300, 340, 301, 302, 360, 361, 364, 363, 400, 401, 170, 402, 410, 411, 276, 150, 412, 413, 65, 350, 530, 531, 420"
     )]
     pub kind: ::core::option::Option<query_reply::Kind>,
 }
@@ -3402,6 +3473,8 @@ pub mod query_reply {
         Bookings(super::BookingList),
         #[prost(message, tag = "440")]
         SeatHistory(super::SeatHistory),
+        #[prost(message, tag = "540")]
+        SettingsHistory(super::SettingsHistory),
         #[prost(message, tag = "20")]
         Stats(super::ShardStatsReply),
         #[prost(uint32, tag = "270")]
@@ -4049,6 +4122,9 @@ pub struct AuditHead {
     /// backup's if the restore divided the shards, since all then continue after the greatest.
     #[prost(uint64, repeated, tag = "380")]
     pub origin_revisions: ::prost::alloc::vec::Vec<u64>,
+    /// For every restore, oldest first: the id of the cluster that was backed up. Empty before cluster version 5.
+    #[prost(bytes = "bytes", repeated, tag = "381")]
+    pub backup_clusters: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
 }
 /// Asks for the idempotency key of the request that created a venue or an event, or that last transferred a ticket.
 /// `subject` is its id. Stored data of cluster version 1 has no keys.
@@ -7885,6 +7961,9 @@ pub struct NodeHealth {
     /// Share of the last seconds in which the process did not run.
     #[prost(uint32, tag = "5")]
     pub stalled_percent: u32,
+    /// The node has the alarm memory-low.
+    #[prost(bool, tag = "6")]
+    pub memory_low: bool,
     /// See DrainLeaders.
     #[prost(bool, tag = "240")]
     pub leaders_drained: bool,

@@ -8,6 +8,7 @@ use api_domain::places::AreaId;
 use api_domain::ticket;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use rowlock_client::timing::{Timing, record_cluster_error};
 use rowlock_client::types::Booking;
 use rowlock_client::{Error, Position, Refusal, UnavailableCode};
 use rowlock_proto::{ErrorCode, EventId, SeatId};
@@ -23,8 +24,8 @@ const SEATS_NAMED_MAX: usize = 100;
 /// A detail may quote the request, and is copied several times on its way out.
 const DETAIL_BYTES_MAX: usize = 8 << 10;
 const RETRY_AFTER_S: u32 = 1;
-/// Longer, since a person has to make room.
-const DISK_LOW_RETRY_AFTER_S: u64 = 10;
+/// Longer, since a person has to make room, or holds have to end.
+const SHORTAGE_RETRY_AFTER_S: u64 = 10;
 
 #[derive(Clone, Debug)]
 pub struct Problem {
@@ -432,14 +433,24 @@ impl From<Error> for Problem {
                     "the cluster is short of disk space and refuses new sales and accounts for now",
                 ),
             )
-            .retry_after(DISK_LOW_RETRY_AFTER_S),
+            .retry_after(SHORTAGE_RETRY_AFTER_S),
+            Error::Unavailable { .. }
+                if error.unavailable_code() == Some(UnavailableCode::MemoryLow) =>
+            {
+                let cause =
+                    "the cluster is short of memory and refuses new sales and accounts for now";
+                Self::new(ErrorCode::Overloaded, not_done(cause))
+                    .retry_after(SHORTAGE_RETRY_AFTER_S)
+            }
             Error::Unavailable { .. }
                 if error.unavailable_code() == Some(UnavailableCode::Overloaded) =>
             {
                 Self::new(ErrorCode::Overloaded, not_done("the cluster is too busy"))
             }
             Error::Unavailable { reason } => {
-                tracing::warn!(reason, "the cluster can't answer");
+                // In an outage every request gets here, so the reason goes into the request's own, limited line.
+                tracing::debug!(reason, "the cluster can't answer");
+                record_cluster_error(reason);
                 Self::new(ErrorCode::Unavailable, not_done("the cluster can't answer now"))
             }
         }
@@ -464,6 +475,18 @@ impl From<Problem> for Response {
     fn from(problem: Problem) -> Self {
         problem.into_response()
     }
+}
+
+/// Awaits background work, and describes its problem for the log. A problem's own text is for callers: it may quote their
+/// input, and leaves out why the cluster could not answer.
+pub async fn with_cause<T>(work: impl Future<Output = Result<T, Problem>>) -> Result<T, String> {
+    let timing = Timing::starting_at(tokio::time::Instant::now());
+    let result = timing.clone().scope(work).await;
+
+    result.map_err(|problem| match timing.waited().cluster_error {
+        Some(reason) if is_outage(problem.code) => format!("{}: {reason}", problem.code),
+        Some(_) | None => problem.code.to_string(),
+    })
 }
 
 /// True if this code says that the request could not be served now, and had no effect.

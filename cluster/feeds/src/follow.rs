@@ -10,6 +10,7 @@ use anyhow::Context as _;
 use rowlock_client::Client;
 use rowlock_client::consume::{Consumer, Handle};
 use rowlock_client::types::{Change, ShardId};
+use rowlock_proto::backup::changes_between;
 use tokio::sync::{Notify, watch};
 
 /// Time until others take over from a process that is gone.
@@ -17,6 +18,9 @@ const LEASE: Duration = Duration::from_secs(15);
 
 /// Work on the changes of one shard.
 pub trait Work: Send {
+    /// True if it gets the changes that a restore has kept, some of which it may have got from the old cluster.
+    const CROSSES_RESTORES: bool = true;
+
     /// Deals with changes that follow one another. After a failure, or a restart, the last ones may come again.
     fn changes(
         &mut self,
@@ -127,6 +131,7 @@ impl<W: Work> Handle for Follower<W> {
     type Error = Failure;
 
     const BEGIN: Option<u64> = None;
+    const CROSSES_RESTORES: bool = W::CROSSES_RESTORES;
     /// Largest step. Small, since a step may come again after a failure.
     const STEP_MAX: usize = 512;
 
@@ -138,13 +143,20 @@ impl<W: Work> Handle for Follower<W> {
         Ok(())
     }
 
+    async fn restored(&mut self, _: ShardId, began: u64) -> Result<(), Failure> {
+        self.reached(began);
+        Ok(())
+    }
+
     /// The cluster can't give back changes that are gone; an archive of the feed may have them.
     async fn read_anew(&mut self, shard: ShardId, oldest: Option<u64>) -> Result<u64, Failure> {
         let oldest =
             oldest.context("no node reported the oldest revision of the feed").map_err(Failure)?;
         let after = self.followed.revision;
         if oldest > after {
-            self.followed.work.missed(shard, after, oldest);
+            if changes_between(after, oldest) > 0 {
+                self.followed.work.missed(shard, after, oldest);
+            }
             self.reached(oldest);
         }
         Ok(self.followed.revision)

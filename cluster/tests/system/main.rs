@@ -19,6 +19,7 @@ mod money;
 mod node_transport;
 mod publish;
 mod purchases;
+mod relay;
 mod schema;
 mod season;
 mod shared_limits;

@@ -13,6 +13,7 @@
 //! - The shop has given the reference of an ended hold to another order: the charge is refunded, and sells nothing.
 //! - A restore has lost the attempt: the payment is refunded when the hold has ended, since `pay` could still reach it.
 
+use rowlock_proto::lost_sales::LostSaleState::{Booked, Open, Refunded};
 use rowlock_proto::saga::ResumeReason;
 
 use super::attempt::SagaStep;
@@ -67,6 +68,10 @@ impl Checkout {
     /// Finishes the payment of the order's latest attempt.
     async fn resume_attached(&mut self, payment: PaymentDetails) -> Result<Next, Error> {
         if self.order.state.was_paid() {
+            // A listed charge can buy its order after all, as long as none of it was refunded.
+            if matches!(self.goal, Goal::RecoverLate(_)) {
+                Box::pin(self.close_late_charge(Booked, &payment.currency)).await;
+            }
             Box::pin(self.record_refund_statuses(&payment)).await?;
             return Box::pin(self.pay_refunds()).await;
         }
@@ -126,11 +131,16 @@ impl Checkout {
     }
 
     pub(super) async fn refund_fenced_charge(&mut self, result: CallResult) -> Result<Next, Error> {
-        match result {
-            CallResult::Payment(payment) => self.refund_late(&payment).await,
-            // Without a description the charge is not listed, since recovery could never see that it is paid back.
-            _ => Ok(self.ask_to_refund_late(self.progress.amount, self.order.currency.clone(), 0)),
+        if let CallResult::Payment(payment) = result {
+            return self.refund_late(&payment).await;
         }
+
+        // Recovery follows only a charge that its provider can describe, or it would never see it paid back.
+        if result == CallResult::Failed {
+            Box::pin(self.list_late_charge(true)).await;
+        }
+
+        Ok(self.ask_to_refund_late(self.progress.amount, self.order.currency.clone(), 0))
     }
 
     /// Makes sure that a payment which can't buy the order keeps no money.
@@ -165,13 +175,22 @@ impl Checkout {
 
         let is_paid_back =
             left == 0 && under_way.iter().all(|refund| refund.status == RefundStatus::Paid);
-        Box::pin(self.list_late_charge(!is_paid_back)).await;
+        if is_paid_back {
+            Box::pin(self.close_late_charge(Refunded, &payment.currency)).await;
+        } else {
+            Box::pin(self.list_late_charge(true)).await;
+        }
+
+        // A pending refund needs no person. If it fails for good, recovery opens the entry again.
+        if left == 0 && !is_paid_back {
+            Box::pin(self.report_late_charge(Refunded, payment.amount, &payment.currency)).await;
+        }
 
         if left == 0 {
             return self.end_refunded(is_paid_back).await;
         }
         if failed.len().max(self.progress.failures) >= REFUND_TRIES_MAX {
-            return Ok(self.leave_late_charge());
+            return Ok(Box::pin(self.leave_late_charge(left, &payment.currency)).await);
         }
         Ok(self.ask_to_refund_late(left, payment.currency.to_uppercase(), payment.refunds.len()))
     }
@@ -184,13 +203,19 @@ impl Checkout {
             _ => format!("{attempt_key}:late:{earlier}"),
         };
 
+        self.progress.late_refund = Some((amount, currency.clone()));
         let refund = Refund::new(key, self.order.id, 0, self.payment(), amount, currency);
         self.ask(Call::RefundUnrecorded(refund), Waiting::RefundLate)
     }
 
-    pub(super) fn after_late_refund(&mut self, result: CallResult) -> Next {
-        let CallResult::Id(reference) = result else { return self.leave_late_charge() };
-        self.ask(Call::Describe(self.payment()), Waiting::DescribeLateRefund { reference })
+    pub(super) async fn after_late_refund(&mut self, result: CallResult) -> Result<Next, Error> {
+        let requested = self.progress.late_refund.take();
+        let CallResult::Id(reference) = result else {
+            let whole = || (self.progress.amount, self.order.currency.clone());
+            let (amount, currency) = requested.unwrap_or_else(whole);
+            return Ok(Box::pin(self.leave_late_charge(amount, &currency)).await);
+        };
+        Ok(self.ask(Call::Describe(self.payment()), Waiting::DescribeLateRefund { reference }))
     }
 
     pub(super) async fn check_late_refund(
@@ -208,7 +233,11 @@ impl Checkout {
                 Box::pin(self.list_late_charge(true)).await;
                 self.end_refunded(false).await
             }
-            CallResult::Unsupported => self.end_refunded(true).await,
+            CallResult::Unsupported => {
+                let (amount, currency) = (self.progress.amount, &self.order.currency);
+                Box::pin(self.report_late_charge(Refunded, amount, currency)).await;
+                self.end_refunded(true).await
+            }
             _ => Ok(Next::Unfinished),
         }
     }
@@ -224,7 +253,10 @@ impl Checkout {
         })
     }
 
-    fn leave_late_charge(&self) -> Next {
+    /// Gives up for now, and shows the operator and the organisation the `amount` that the customer still lacks.
+    async fn leave_late_charge(&self, amount: u64, currency: &str) -> Next {
+        self.report_late_charge(Open, amount, currency).await;
+
         let (order, payment) = (self.order.id, self.payment());
         tracing::error!(%order, payment, "refunding a late charge failed; resume it again, or refund it by hand");
         Next::Unfinished

@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use api_base::fault_log::Fault;
 use futures_util::FutureExt as _;
 use rowlock_client::types::{Change, ShardId};
 use rowlock_client::{Error, Watch};
 use rowlock_facts::attributes::names::Notified;
 use rowlock_facts::attributes::{AttributesOf, Patch};
+use rowlock_proto::backup::restores;
 
 use super::STEP_MAX;
 use super::class::Class;
@@ -14,6 +16,11 @@ use super::round::Round;
 use crate::notify::bookmarks::Bookmarks;
 use crate::notify::trigger::Batch;
 use crate::notify::{Notifier, stopping, unavailable};
+
+const READING: Fault =
+    Fault::warning("reading ahead in the feed failed", "reading ahead in the feed works again");
+const SENDING: Fault =
+    Fault::warning("sending notifications failed", "sending notifications works again");
 
 /// The pause after a failure doubles, within these limits.
 const PAUSE_MIN: Duration = Duration::from_millis(200);
@@ -51,9 +58,11 @@ impl Lane {
         }
     }
 
-    /// Continues where the last holder of the lease stopped.
-    pub(super) fn resume(&mut self, stored: &AttributesOf<Notified>) {
-        self.position = stored.get_or_log(self.class.bookmark()).unwrap_or(0);
+    /// Continues where the last holder of the lease stopped, in a shard whose revision is `newest`.
+    pub(super) fn resume(&mut self, stored: &AttributesOf<Notified>, newest: u64) {
+        // A bookmark from before a restore may count emails as queued that the queue's shard has lost.
+        let bookmark = stored.get_or_log(self.class.bookmark());
+        self.position = bookmark.filter(|&it| restores(it) == restores(newest)).unwrap_or(0);
         self.attempted = self.position;
     }
 
@@ -82,6 +91,7 @@ impl Lane {
             self.attempted = self.attempted.max(last.revision);
             Box::pin(self.notifier.send(batch)).await?;
             self.is_bookmark_stale = true;
+            self.notifier.app.faults.succeeded(SENDING, self.name());
 
             // A failed batch can come again in several shorter ones, which all need its keys.
             if last.revision == self.attempted {
@@ -114,9 +124,18 @@ impl Lane {
         }
 
         self.write_bookmark().await;
-        if let Err(error) = Box::pin(self.follow(None, round)).await {
-            tracing::warn!(shard = self.shard.0, %error, "reading ahead in the feed failed");
-        }
+        let followed = Box::pin(self.follow(None, round)).await;
+        self.notifier.app.faults.record(READING, self.name(), &followed);
+    }
+
+    /// Names the lane in the log.
+    fn name(&self) -> String {
+        format!(
+            "{} ({:?}) in shard {}",
+            self.notifier.transport.consumer(),
+            self.class,
+            self.shard.0
+        )
     }
 
     /// Reads the feed after this lane's position, and sends its part of it, up to the revision `end` or until the round
@@ -142,7 +161,7 @@ impl Lane {
                 if self.notifier.stop.is_cancelled() {
                     break;
                 }
-                tracing::warn!(shard = self.shard.0, %error, "sending notifications failed");
+                self.notifier.app.faults.failed(SENDING, self.name(), error);
                 pause = (pause * 2).clamp(PAUSE_MIN, PAUSE_MAX);
                 round.unless_over(tokio::time::sleep(pause)).await;
                 feed = self.watch();
@@ -166,7 +185,7 @@ impl Lane {
     }
 
     fn watch(&self) -> Watch {
-        self.notifier.app.inventory.watch(self.shard, self.position)
+        self.notifier.app.inventory.watch(self.shard, self.position).across_restores()
     }
 
     async fn write_bookmark(&mut self) {

@@ -22,6 +22,7 @@
 //!   ahead after a while (`Round::is_overdue`), and the consumer gets to its next batch.
 //! - Two lanes write to one buyer: each email is written from the booking as it is then, under the booking's lock. So the
 //!   later email is never the older one, and no tickets follow a cancellation.
+//! - The cluster is restored: the lanes go on in the changes that the backup has kept, and read ahead into the new ones.
 //! - The feed is compacted: the consumer skips to the oldest change, and the lanes go on from there.
 
 mod class;
@@ -58,6 +59,7 @@ pub const FINISH_TIME_MAX: Duration = Duration::from_secs(20);
 #[derive(Clone, Debug)]
 pub struct Lanes {
     notifier: Notifier,
+    shard: ShardId,
     bookmarks: Bookmarks,
     /// False until the bookmarks are read under the current lease.
     has_resumed: bool,
@@ -78,6 +80,7 @@ impl Lanes {
             .map(|class| Lane::new(class, shard, &notifier, &bookmarks));
         Self {
             notifier,
+            shard,
             bookmarks,
             has_resumed: false,
             busy: Arc::default(),
@@ -99,8 +102,9 @@ impl Lanes {
 
     async fn resume(&mut self) -> Result<(), Error> {
         let stored = self.bookmarks.read().await?;
+        let newest = self.notifier.app.inventory.consumers(self.shard).await?.at.revision;
         for lane in [&mut self.personal, &mut self.automatic, &mut self.mass] {
-            lane.resume(&stored);
+            lane.resume(&stored, newest);
         }
         self.has_resumed = true;
         Ok(())
@@ -187,6 +191,8 @@ impl Handle for Lanes {
     // One sale at a time would fall thousands of changes behind.
     const MERGES_BACKLOG: bool = true;
     const BEGIN: Option<u64> = Notifier::BEGIN;
+    // Each email is written from the booking as it is then, and no ticket may wait for another shard's mailing.
+    const KEEPS_ORDER: bool = false;
 
     fn lease_began(&mut self, _: ShardId) {
         self.has_resumed = false;
