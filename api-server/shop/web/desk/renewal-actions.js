@@ -77,7 +77,9 @@ async function correctPrice({ bookingId }, season) {
 
 /** @param {{ bookingId: string }} renewal */
 async function withdraw({ bookingId }) {
-  const text = t("Its seats become free on all dates, and its link no longer takes a payment. The subscriber is told by email.");
+  const text = t(
+    "Its seats become free on all dates, and its link no longer takes a payment. The subscriber is told by email.",
+  );
   if (!(await ask(t("Withdraw this renewal?"), text, { action: t("Withdraw"), danger: true }))) return false;
 
   await api.remove(`/bookings/${bookingId}/season`);
