@@ -1,6 +1,6 @@
 //! Moves a consumer past changes that the feed lacks, and tells the operator what it has missed.
 //!
-//! That happens to a consumer that is too far behind, and after the restore of a backup from before cluster version 5.
+//! A consumer misses changes if it is too far behind, or if a restored backup is from before cluster version 5.
 //! The messages can't be made up for: the state does not say which were sent.
 
 use api_base::time;

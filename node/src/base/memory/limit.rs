@@ -14,7 +14,7 @@ const STACKS_BYTES: u64 = 96 << 20;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limit {
     pub bytes: u64,
-    /// Where it comes from, in words for an operator.
+    /// Names the origin of the limit for an operator.
     pub source: &'static str,
 }
 

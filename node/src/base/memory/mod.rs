@@ -69,7 +69,7 @@ impl FromStr for Size {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Budget {
     pub bytes: u64,
-    /// Where the size comes from, in words for an operator.
+    /// Names the origin of the size for an operator.
     pub source: &'static str,
     /// The value of `--memory`.
     pub asked: Option<Size>,

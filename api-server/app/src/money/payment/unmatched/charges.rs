@@ -146,7 +146,7 @@ async fn update(app: &App, list: &mut List, known: LostSale, charge: &Charge) ->
 
 /// True if this cluster has an event that fits the entry's booking, whose id contains the slot and number of its event.
 ///
-/// That is only a likely match, so it may decide what an operator sees, but never what an organisation does.
+/// The match is only likely, so use it for operators, and never to show data to an organisation.
 async fn has_event_of(app: &App, entry: &LostSale) -> Result<bool, Error> {
     let locator = entry.booking.locator();
     let shard = app.inventory.shard_of(locator.slot());
